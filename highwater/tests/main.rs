@@ -13,6 +13,7 @@ mod cli {
 }
 mod clusters;
 mod command_line;
+mod conditions;
 mod control;
 mod course;
 #[cfg(unix)]

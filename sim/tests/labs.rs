@@ -46,7 +46,11 @@ fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
 fn course_exercises_expect_steady_traffic() {
     for scenario in load_folder("course") {
         let has_rate = |step: &scenario::Step| match &step.verb {
-            scenario::Verb::Expect(expect) => expect.any(scenario::ExpectField::is_rate),
+            scenario::Verb::Expect(expect) => expect
+                .condition
+                .checks
+                .iter()
+                .any(|it| matches!(it.field.value, scenario::condition::FieldType::Rate(_))),
             _ => false,
         };
         if scenario.steps.iter().any(has_rate) {

@@ -17,6 +17,7 @@ mod film_format;
 mod first_positions;
 mod incidents;
 mod intercepts;
+mod invariants;
 mod judge_of_counts;
 mod judge_of_proofs;
 mod lab_sensitivity;

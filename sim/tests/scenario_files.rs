@@ -22,8 +22,8 @@ fn first_lab_parses_to_the_expected_model() {
     let kill = scenario.steps.iter().find(|s| s.verb.word() == "kill").unwrap();
     assert!(kill.note.as_ref().unwrap().starts_with("Like pulling the process"));
     let Verb::Expect(expect) = &scenario.steps[5].verb else { panic!("step 5 is an expectation") };
-    assert_eq!(expect.subject, Subject::Partition("purchases".into(), 0));
-    assert_eq!(expect.fields.len(), 3);
+    assert_eq!(expect.condition.subject, Subject::Partition("purchases".into(), 0));
+    assert_eq!(expect.condition.checks.len(), 3);
     assert_eq!(scenario.warnings, Vec::<String>::new());
 }
 

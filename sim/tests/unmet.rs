@@ -109,8 +109,7 @@ fn an_expectation_that_would_have_held_later_names_a_within_that_is_enough() {
     let advice = early.unsettled.advice.clone().unwrap();
 
     // The run itself is the same as one that has nothing to look ahead for.
-    let hopeless =
-        run(scenario(&json!({ "expect": { "partition": "orders-0", "leader": 2 }, "within": "0s" })));
+    let hopeless = run(scenario(&json!({ "expect": { "client": "shop", "acked": 0 } })));
     assert_eq!((early.verdict, &early.digest), (Verdict::Expectation, &hopeless.digest));
     assert_eq!((early.virtual_seconds, hopeless.unsettled.advice), (hopeless.virtual_seconds, None));
 
@@ -122,6 +121,12 @@ fn an_expectation_that_would_have_held_later_names_a_within_that_is_enough() {
         advice.contains(&format!("held {:.1} s later", (waited * 10.0).ceil() / 10.0)),
         "{advice}: {waited}"
     );
+
+    expect["within"] = json!("2s");
+    let late = run(scenario(&expect));
+    let advice = late.unsettled.advice.unwrap();
+    assert_eq!((late.verdict, late.virtual_seconds), (Verdict::Expectation, 3.0));
+    assert!(advice.contains(&format!("after {:.1} s in all", (waited * 10.0).ceil() / 10.0)), "{advice}");
 }
 
 #[test]

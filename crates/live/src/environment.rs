@@ -207,6 +207,7 @@ impl Environment for RealEnvironment<'_> {
         inputs: &ConditionInputs,
         mut done: impl FnMut(&ScenarioRunner, &Self) -> bool,
     ) -> Result<bool, RunFailure> {
+        let inputs = &runner.with_inputs_of_invariants(inputs);
         let inbox = &self.real.inbox;
         while !inbox.is_closed() {
             let (started, signals) = (inbox.now(), inbox.signals());
@@ -216,6 +217,7 @@ impl Environment for RealEnvironment<'_> {
                 self.deliver_events(runner);
             }
             self.check_invariants()?;
+            runner.examine_invariants(self);
             if done(runner, self) {
                 return Ok(true);
             }
@@ -238,12 +240,13 @@ impl Environment for RealEnvironment<'_> {
     }
 
     fn refresh(&mut self, runner: &mut ScenarioRunner, inputs: &ConditionInputs) {
+        let inputs = runner.with_inputs_of_invariants(inputs);
         // The end of a run compares log end offsets in conditions that do not ask for them.
         let reads_logs = self.is_run() && self.supports(Capability::LogEndOffsets).is_ok();
         let offsets = inputs.offsets || reads_logs || self.log_starts.is_some();
         let running = self.running_node_ids();
         drop(self.release(runner));
-        let mut next = self.real.nodes.snapshot(&ConditionInputs { offsets, ..inputs.clone() }, &running);
+        let mut next = self.real.nodes.snapshot(&ConditionInputs { offsets, ..inputs }, &running);
         self.hold(runner, self.real.current_core());
         if self.is_run() {
             self.report_changes(runner, &next);

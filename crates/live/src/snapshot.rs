@@ -1,6 +1,7 @@
 //! The state of a real cluster at one moment, on which conditions are evaluated.
 
 use broker_core::event::PartitionState;
+pub(crate) use sim::runner::steps::evaluate::GroupSnapshot;
 use sim::runner::steps::evaluate::{GroupUnavailable, QuorumView};
 use wire::TopicPartition;
 use wire::sorted::{SortedMap, SortedSet};
@@ -23,17 +24,6 @@ pub(crate) struct Offsets {
     pub high_watermark: i64,
     /// The high watermark on Apache Kafka's nodes, which show nothing beyond it.
     pub log_end: i64,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct GroupSnapshot {
-    /// Kafka's name, such as `Stable`.
-    pub state: String,
-    /// 0 on Apache Kafka's nodes, which do not report it.
-    pub generation: i32,
-    /// The `client.id` and the partitions of each member.
-    pub members: Vec<(String, Vec<TopicPartition>)>,
-    pub committed: SortedMap<TopicPartition, i64>,
 }
 
 impl Snapshot {

@@ -146,8 +146,8 @@ fn nodes_named(scenario: &Scenario, name: &str) -> Vec<String> {
 
 /// Evaluates an expectation in the cluster that it concerns.
 fn evaluate_in_cluster(runner: &mut ScenarioRunner, world: &World, expect: &Expect) -> evaluate::Evaluation {
-    let (cluster, expect) = runner.localize(expect);
-    runner.in_cluster(cluster, |runner| evaluate::evaluate(&expect, &SimView { runner, world }))
+    let (cluster, condition) = runner.localize(&expect.condition);
+    runner.in_cluster(cluster, |runner| evaluate::evaluate(&condition, &SimView { runner, world }))
 }
 
 fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {

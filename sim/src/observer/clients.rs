@@ -3,7 +3,7 @@
 use checkers::history::PartitionIndex;
 use checkers::ledger::Ledger;
 use checkers::suite::Checkers;
-use client::event::TransactionEnd;
+use client::event::{SubmittedMessage, TransactionEnd};
 use client::mirror::MirrorEventKind;
 use client::{ClientEvent, FailureOutcome};
 use scenario::Scenario;
@@ -13,6 +13,7 @@ use world::{ProcEvent, SimEventKind, SimTime};
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Role};
 use crate::observer::groups::Processing;
+use crate::observer::latency::WaitingMessages;
 use crate::observer::stats::{ClientStats, LastError};
 
 /// The statistics of all clients and of their processes.
@@ -47,6 +48,9 @@ pub(super) struct ClientView {
     /// Number of messages created so far.
     pub made: u64,
     pub transactions: u64,
+    waiting: WaitingMessages,
+    /// The indexes of the processes that have been registered under this name.
+    processes: Vec<usize>,
     /// Partitions assigned by the client's group.
     pub owned: SortedSet<PartitionIndex>,
 }
@@ -58,12 +62,17 @@ impl Clients {
             names.insert(client.name.clone());
             names.extend(client.processes());
         }
+        let windows = scenario.conditions().into_iter().filter_map(|condition| condition.longest_window());
+        let longest_window = windows.map(|over| over.0).max().unwrap_or(0);
+
         let clients = names.into_iter().enumerate().map(|(index, name)| ClientView {
             name,
             parent: index,
-            stats: ClientStats::default(),
+            stats: ClientStats::new(longest_window),
             made: 0,
             transactions: 0,
+            waiting: WaitingMessages::default(),
+            processes: Vec::new(),
             owned: SortedSet::new(),
         });
         Clients {
@@ -82,6 +91,17 @@ impl Clients {
         self.index_of(name).map(|index| &self.clients[index])
     }
 
+    /// Returns the waiting messages of each process of a client.
+    pub(crate) fn waiting(&self, name: &str) -> impl Iterator<Item = &WaitingMessages> + Clone + use<'_> {
+        let processes = self.get(name).map_or(&[][..], |client| client.processes.as_slice());
+        processes.iter().map(|index| &self.clients[*index].waiting)
+    }
+
+    /// Returns true if one of the scenario's consumers in a group has been started.
+    pub(crate) fn has_started_member(&self, group: &str) -> bool {
+        self.processing.member_indexes(group).any(|index| self.clients[index].stats.started)
+    }
+
     /// Fails if a producer could not encode a message.
     #[inline]
     pub fn check_encoded(&self) -> Result<(), UnencodableMessage> {
@@ -95,6 +115,12 @@ impl Clients {
 
     pub(super) fn register(&mut self, role: ClientRole, group: Option<&str>) {
         self.clients[role.identity.index].parent = role.parent;
+        for index in [role.identity.index, role.parent] {
+            let processes = &mut self.clients[index].processes;
+            if !processes.contains(&role.identity.index) {
+                processes.push(role.identity.index);
+            }
+        }
         self.processing.register(role.identity.index, group);
     }
 
@@ -104,12 +130,14 @@ impl Clients {
         Counter { clients: self, judge }
     }
 
-    /// Counts the records whose processing has ended by `now`.
+    /// Counts the records whose processing has ended by `now`. Returns true if there are any.
     #[inline]
-    pub(super) fn count_processed_until(&mut self, ledger: &mut Ledger, now: SimTime) {
-        if self.processing.due().is_some_and(|due| due <= now.0) {
+    pub(super) fn count_processed_until(&mut self, ledger: &mut Ledger, now: SimTime) -> bool {
+        let is_due = self.processing.due().is_some_and(|due| due <= now.0);
+        if is_due {
             self.count_processed(ledger, now);
         }
+        is_due
     }
 
     #[inline(never)]
@@ -137,9 +165,14 @@ impl Clients {
             self.count_processed_until(ledger, at);
             self.processing.client_exited(role.identity.index);
             self.clients[role.identity.index].owned.clear();
+            self.clients[role.identity.index].waiting = WaitingMessages::default();
         }
         match event {
-            ProcEvent::Started { .. } => self.update_stats(role, |s| (s.started, s.killed) = (true, false)),
+            ProcEvent::Started { .. } => self.update_stats(role, |s| {
+                s.started = true;
+                s.killed = false;
+                s.first_started_at.get_or_insert(at.0);
+            }),
             ProcEvent::Killed => self.update_stats(role, |s| (s.started, s.killed) = (true, true)),
             ProcEvent::OpenFailed { reason } => {
                 self.update_stats(role, |s| s.end(LastError::StartFailed, reason, false))
@@ -152,6 +185,13 @@ impl Clients {
         &self.clients[role.identity.index].name
     }
 
+    #[inline]
+    fn end_waits(&mut self, role: ClientRole, messages: &[SubmittedMessage]) {
+        if role.identity.producer.is_some() {
+            self.clients[role.identity.index].waiting.end(messages.iter().map(|message| message.number));
+        }
+    }
+
     /// Updates the client's statistics.
     #[inline(always)]
     fn count(&mut self, judge: &mut Checkers, at: SimTime, role: ClientRole, event: &ClientEvent) {
@@ -159,6 +199,9 @@ impl Clients {
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {
                 self.clients[index].made = first + u64::from(*count);
+                if role.identity.producer.is_some() {
+                    self.clients[index].waiting.begin(at.0, *first, *count);
+                }
                 self.update_stats(role, |s| s.sent += u64::from(*count));
             }
             ClientEvent::TransactionBegan { number, .. } => self.clients[index].transactions = number + 1,
@@ -174,6 +217,7 @@ impl Clients {
                 });
             }
             ClientEvent::BatchAcked { records, .. } if !role.identity.transactional => {
+                self.end_waits(role, records);
                 self.update_stats(role, |s| {
                     s.ack(at.0, records.len() as u64);
                     for same_time in records.chunk_by(|one, next| one.at == next.at) {
@@ -190,6 +234,7 @@ impl Clients {
                 });
             }
             ClientEvent::BatchFailed { error, fate, records, .. } => {
+                self.end_waits(role, records);
                 let (count, error) = (records.len() as u64, *error);
                 self.update_stats(role, |s| {
                     match fate {

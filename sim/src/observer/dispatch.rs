@@ -64,6 +64,9 @@ impl Observer {
         match self.roles.get(proc.0 as usize) {
             // Appends and high watermarks matter only to coverage and to the invariants of replicas.
             Some(&Some(ProcessInfo { role: Role::Node(id), .. })) => {
+                if self.changes.is_read() {
+                    world.traffic().node_events().for_each(|event| self.changes.on_node_event(event));
+                }
                 for event in world.traffic().node_events() {
                     self.coverage.record_kind(event.into());
                     if self.checkers.on_replication_event(
@@ -211,6 +214,7 @@ impl Observer {
     #[cold]
     #[inline(never)]
     pub(super) fn add_finding_entries(&mut self, at: SimTime, from: usize) {
+        self.changes.mark(scenario::condition::Input::WholeLogs);
         for index in 0..from {
             let key = (self.selected, index);
             if self.checkers.findings[index].count == 0 && !self.withdrawn_findings.contains(&key) {

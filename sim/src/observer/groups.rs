@@ -121,6 +121,14 @@ impl Processing {
         records
     }
 
+    /// Returns the indexes among the clients of a group's processes.
+    pub(super) fn member_indexes(&self, group: &str) -> impl Iterator<Item = usize> {
+        self.workers
+            .iter()
+            .filter(move |(_, worker)| worker.group.as_deref() == Some(group))
+            .map(|(index, _)| *index)
+    }
+
     fn members(&self, group: &str) -> impl Iterator<Item = &Worker> {
         self.workers.values().filter(move |worker| worker.group.as_deref() == Some(group))
     }

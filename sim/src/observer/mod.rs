@@ -15,9 +15,11 @@ pub(crate) mod faults;
 mod findings;
 pub mod group_history;
 pub mod groups;
+mod input_changes;
 pub mod intercepts;
 mod isr_history;
 mod last_error;
+pub(crate) mod latency;
 mod ledger;
 pub(crate) mod liveness_probes;
 pub mod logs;
@@ -57,6 +59,7 @@ use history::ClusterState;
 use history::film::{Film, Recorder};
 use history::outage::Outages;
 use reports::{EntryKind, Tone};
+use scenario::condition::Input;
 use scenario::secrets::Secrets;
 use scenario::{ClusterId, Scenario};
 use wire::TopicPartition;
@@ -179,6 +182,7 @@ pub struct Observer {
     pub(crate) mirrors: Option<Box<mirrors::Mirrors>>,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
+    pub(crate) changes: input_changes::InputChanges,
     /// The events after which a partition or a transaction may not recover by itself.
     pub(crate) damage: DamageEvents,
     /// Recorded only if a script or the judge of recovery may need it.
@@ -228,6 +232,7 @@ impl Observer {
             verdicts: ProgramVerdicts::new(scenario),
             mirrors: mirrors::Mirrors::new(scenario),
             node_events: NodeEvents::default(),
+            changes: Default::default(),
             damage: DamageEvents::default(),
             group_history: None,
             export: None,
@@ -334,7 +339,9 @@ impl Observer {
     /// Counts the records whose processing has finished by `now`.
     #[inline]
     pub fn advance_to(&mut self, now: SimTime) {
-        self.clients.count_processed_until(&mut self.checkers.ledger, now);
+        if self.clients.count_processed_until(&mut self.checkers.ledger, now) {
+            self.changes.mark(Input::Processing);
+        }
     }
 
     /// Adds an entry to the timeline, if the timeline has started.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use scenario::condition::EventFilter;
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
 use world::SimEventKind;
@@ -11,8 +12,9 @@ use super::Role;
 use super::subscriber::{Observed, Subscriber};
 use crate::observer::narrator;
 
-/// A partition and the name of an event. The partition's index comes first, since it decides most comparisons cheaply.
-type NamedEvent = (Option<(i32, Arc<str>)>, &'static str);
+/// The index of a partition comes before its topic, since it decides most comparisons cheaply.
+type EventPartition = Option<(i32, Arc<str>)>;
+type NamedEvent = (EventPartition, &'static str);
 
 #[derive(Clone, Debug, Default)]
 pub struct NodeEvents(SortedMap<String, BTreeSet<NamedEvent>>);
@@ -26,14 +28,32 @@ impl NodeEvents {
         }
     }
 
-    /// Returns the name of each event of a node, with its partition if it has one.
-    pub fn of(&self, node: &str) -> Vec<(String, Option<String>)> {
-        let describe = |(partition, name): &NamedEvent| {
-            ((*name).to_owned(), partition.as_ref().map(|(index, topic)| format!("{topic}-{index}")))
+    /// Returns the node and the partition of an event with this name.
+    pub(crate) fn find(
+        &self,
+        is_selected: impl Fn(&str) -> bool,
+        name: &str,
+        filter: Option<&EventFilter>,
+    ) -> Option<(&str, &EventPartition)> {
+        let passes = |partition: &EventPartition| match (filter, partition) {
+            (None, _) => true,
+            (Some(filter), Some((index, topic))) => {
+                filter.topic == **topic && filter.partition.is_none_or(|wanted| wanted == *index)
+            }
+            (Some(_), None) => false,
         };
-        self.0.get(node).into_iter().flatten().map(describe).collect()
+        self.0.iter().filter(|(node, _)| is_selected(node)).find_map(|(node, events)| {
+            let (partition, _) =
+                events.iter().find(|(partition, event)| *event == name && passes(partition))?;
+            Some((node.as_str(), partition))
+        })
     }
 
+    pub(crate) fn names_of(&self, node: &str) -> impl Iterator<Item = &'static str> {
+        self.0.get(node).into_iter().flatten().map(|(_, name)| *name)
+    }
+
+    #[inline]
     pub fn clear(&mut self) {
         self.0.clear();
     }

@@ -131,6 +131,7 @@ macro_rules! for_each_subscriber {
             },
             $observer.mirrors,
             $observer.node_events,
+            $observer.changes,
             $observer.timeline
         )
     };

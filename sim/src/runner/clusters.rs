@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use scenario::{Client, ClientKind, ClusterId, Expect, Placement, Scenario, Subject};
+use scenario::{Client, ClientKind, ClusterId, Condition, Placement, Scenario, Subject};
 
 use super::environment::ClusterProbe;
 use super::{RunFailure, ScenarioRunner};
@@ -94,9 +94,9 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Returns the cluster in which an expectation is evaluated, and the expectation without the prefix of its subject.
-    pub fn localize(&self, expect: &Expect) -> (ClusterId, Expect) {
-        let mut local = expect.clone();
+    /// Returns the cluster in which a condition is evaluated, and the condition without the prefix of its subject.
+    pub fn localize(&self, condition: &Condition) -> (ClusterId, Condition) {
+        let mut local = condition.clone();
         let cluster = match &mut local.subject {
             Subject::Partition(name, _) | Subject::Topic(name) | Subject::Group(name) => {
                 let (cluster, rest) = self.scenario.split_name(name);
@@ -109,7 +109,7 @@ impl ScenarioRunner {
                     false => client.processes().contains(name).then(|| self.cluster_of_process(client, name)),
                 })
             }
-            _ => expect.cluster.as_ref().and_then(|name| Some(self.scenario.cluster_named(name)?.id)),
+            _ => condition.cluster.as_ref().and_then(|name| Some(self.scenario.cluster_named(name)?.id)),
         };
         (cluster.unwrap_or(self.selected()), local)
     }

@@ -19,6 +19,7 @@ mod failure;
 pub mod finish;
 mod halts;
 pub mod handle;
+mod invariants;
 mod liveness_probes;
 mod mirror;
 mod outages;
@@ -54,6 +55,7 @@ pub use failure::{Mismatch, RunFailure, StepFailure};
 pub use finish::report::effective_options;
 pub use finish::unread::GroupAccount;
 use handle::Handle;
+pub use invariants::CustomInvariant;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
 pub use snapshots::DumpedProcess;
@@ -104,6 +106,8 @@ pub struct RunOptions {
     pub skip_checkers: bool,
     /// The runtime that executes the processes. It does not affect the result.
     pub runtime: Runtime,
+    /// Invariants besides those of the scenario.
+    pub invariants: Vec<CustomInvariant>,
     /// Adds steps after the scenario's last one. It is locked for the whole run.
     pub script: Option<Arc<Mutex<dyn Script>>>,
 }

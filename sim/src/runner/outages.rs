@@ -33,13 +33,16 @@ impl ScenarioRunner {
         failure: RunFailure,
         awaited: &[Awaited],
     ) -> RunFailure {
-        let explain = |world| self.observer.outages.explain(self, world, self.selected(), awaited);
-        let causes = inspectable_world(probe).map_or_else(Vec::new, explain);
-
-        let unsettled = Unsettled { causes: self.since_origin(causes), ..Unsettled::default() };
+        let unsettled = Unsettled { causes: self.causes_of(probe, awaited), ..Unsettled::default() };
         self.explained = Some((failure.clone(), unsettled));
-        self.checked_at_once = None;
+        self.late_expectation = None;
         failure
+    }
+
+    /// Returns why the selected cluster has not reached these states.
+    pub(super) fn causes_of(&self, probe: &impl ClusterProbe, awaited: &[Awaited]) -> Vec<Cause> {
+        let explain = |world| self.observer.outages.explain(self, world, self.selected(), awaited);
+        self.since_origin(inspectable_world(probe).map_or_else(Vec::new, explain))
     }
 
     /// Returns what the cluster was still waiting for in a run that has ended with `result`.

@@ -25,7 +25,7 @@ use super::snapshots::Snapshots;
 use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
 use super::steps::command::BackgroundCommand;
-use super::steps::look_ahead::CheckedAtOnce;
+use super::steps::look_ahead::LateExpectation;
 use super::{RunFailure, RunOptions};
 use crate::observer::Observer;
 use crate::observer::export::Export;
@@ -78,6 +78,7 @@ pub struct ScenarioRunner {
     /// The dependency because of which the run could not begin.
     pub(super) not_ready: Option<NotReady>,
     pub(super) halts: Halts,
+    pub(super) invariants: super::invariants::Invariants,
     pub(super) snapshots: Snapshots,
     pub(super) replay: Replay,
     pub(super) checkpoint: CheckpointState,
@@ -91,8 +92,8 @@ pub struct ScenarioRunner {
     pub(super) ignored_failure: Option<RunFailure>,
     /// The last failure whose causes were looked up, with what was found.
     pub(super) explained: Option<(RunFailure, reports::Unsettled)>,
-    /// The unmet expectation that was checked only once, if it has ended the run.
-    pub(super) checked_at_once: Option<Box<CheckedAtOnce>>,
+    /// The expectation that has not come true in time, if it has ended the run.
+    pub(super) late_expectation: Option<Box<LateExpectation>>,
     pub(super) takes_census: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
@@ -166,6 +167,7 @@ impl ScenarioRunner {
             not_ready: None,
             initial_results: Vec::new(),
             halts: Halts::default(),
+            invariants: Default::default(),
             snapshots: Snapshots::default(),
             replay: Replay::default(),
             checkpoint: CheckpointState::default(),
@@ -177,7 +179,7 @@ impl ScenarioRunner {
             ignore_failed_expectations: false,
             ignored_failure: None,
             explained: None,
-            checked_at_once: None,
+            late_expectation: None,
             takes_census: false,
             seed,
             rng: derive(seed, "steps"),
@@ -205,6 +207,7 @@ impl ScenarioRunner {
         runner.handle.clone_from(&options.handle);
         runner.replay.experiment.clone_from(&options.experiment);
         runner.draws_for_kafka = options.draws_for_kafka || runner.scenario.distribution().is_some();
+        runner.invariants.add_closures(&options.invariants);
         runner.takes_census = options.census;
         runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
@@ -277,6 +280,7 @@ impl ScenarioRunner {
         if let Some(simulation) = env.simulator() {
             self.close_ledgers_early(simulation.world());
         }
+        self.end_invariants(env.probe());
         script.after_run(self, env.probe());
         result
     }

@@ -1,8 +1,9 @@
 //! Finds the steps that real nodes cannot do, and those that would need the process or the state of an outside client.
 
+use scenario::condition::{FieldType, Input, Measurable};
 use scenario::diagnostic::Diagnostic;
 use scenario::fragment::Fragment;
-use scenario::{Expect, ExpectField, Step, Subject, Target, Verb};
+use scenario::{Condition, Step, Subject, Target, Verb};
 use sim::runner::environment::capabilities;
 use wire::sorted::SortedSet;
 use world::intercept::{Action, ProcessFault};
@@ -70,7 +71,7 @@ fn refusal(verb: &Verb, background: &SortedSet<String>) -> Option<(&'static str,
         })
     };
     match verb {
-        Verb::Expect(expect) => refused_field(expect, background),
+        Verb::Expect(expect) => refused_field(&expect.condition, background),
         Verb::Repeat(repeat) => Some(("each", outside(&repeat.each)?)),
         Verb::Roll(roll) => Some(("roll", outside(&roll.targets)?)),
         Verb::Intercept(intercept) => match intercept.action {
@@ -83,16 +84,16 @@ fn refusal(verb: &Verb, background: &SortedSet<String>) -> Option<(&'static str,
     }
 }
 
-fn refused_field(expect: &Expect, background: &SortedSet<String>) -> Option<(&'static str, Refusal)> {
-    let is_refused = |field: &ExpectField| match &expect.subject {
-        Subject::Client(name) => *field != ExpectField::Printed || !background.contains(name),
-        _ => field.counts_processing(),
+fn refused_field(condition: &Condition, background: &SortedSet<String>) -> Option<(&'static str, Refusal)> {
+    let is_refused = |field: &&Measurable| match &condition.subject {
+        Subject::Client(name) => field.value != FieldType::Printed || !background.contains(name),
+        _ => field.inputs.contains(&Input::Processing),
     };
-    match &expect.subject {
-        Subject::Violation(_) => Some(("violation", Refusal::Violation)),
+    match &condition.subject {
+        Subject::Violation => Some(("violation", Refusal::Violation)),
         Subject::Node(Target::OutsideClient(id)) => Some(("node", Refusal::Process(id.clone()))),
         _ => Some((
-            expect.fields.iter().map(|(field, _)| *field).find(is_refused)?.key(),
+            condition.checks.iter().map(|check| check.field).find(is_refused)?.key,
             Refusal::ClientState,
         )),
     }

@@ -104,7 +104,7 @@ struct Enclosing<'a> {
 
 impl Enclosing<'_> {
     fn search(&self, entry: &Entry, error: &Diagnostic) -> Option<String> {
-        let field = self.object.field(&entry.key);
+        let field = self.object.field_in(self.tree, &entry.key);
         // The keys of `--set` all have the same empty span, so the text has to agree too.
         if field.is_none() && entry.key_span == error.span {
             let is_meant = self.object.unknown_key(entry).text == error.text;
@@ -127,6 +127,11 @@ impl Enclosing<'_> {
             |(object, key, _): &&(ObjectId, &str, &str)| *object == self.object.id && *key == entry.key;
         if let Some((_, _, reason)) = MEANINGLESS_KEYS.iter().find(is_this) {
             return Some((*reason).to_owned());
+        }
+
+        let is_of_condition = || super::condition::schema::CONDITION.objects()[0].field(&entry.key).is_some();
+        if self.object.id == ObjectId::Invariant && is_of_condition() {
+            return Some(super::invariants::HOW_TO_WRITE.to_owned());
         }
 
         self.synonym(entry)

@@ -1,15 +1,16 @@
 //! The `finally` section: the actions after the last step, and the conditions that must hold then.
 
+use super::condition::schema::CONDITION;
+use super::condition::{Condition, Usage, check_checker_name, checker_of_run, condition};
 use super::names::Names;
 use super::value_sets::CHECKERS;
-use super::verbs::expect::{self, EXPECT_SCHEMA};
 use crate::checker_names::{Checker, Concern};
 use crate::diagnostic::Diagnostic;
 use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::{Kind, Tree};
-use crate::{Client, Duration, Expect};
+use crate::{Client, Duration};
 
 /// The `finally` section of a scenario.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,7 +20,7 @@ pub struct Finally {
     /// If true, the loss of an acknowledged message fails the run, whatever Kafka or `violations` allows.
     pub fail_on_loss: bool,
     /// Expectations for the very end of the run.
-    pub expect: Vec<Expect>,
+    pub expect: Vec<Condition>,
     /// The user's deadline for catching up and for the recovery.
     pub within: Option<Duration>,
     /// If true, all nodes are started and all faults are healed first.
@@ -120,10 +121,7 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
         ),
         opt(
             "expect",
-            Schema::Either(
-                &[EXPECT_SCHEMA, Schema::List(&EXPECT_SCHEMA)],
-                "an expectation or a list of them",
-            ),
+            Schema::Either(&[CONDITION, Schema::List(&CONDITION)], "an expectation or a list of them"),
             "Expectations that must hold at the very end, after all clients have stopped. They are checked \
              once, and do not wait.",
         ),
@@ -169,7 +167,7 @@ pub(crate) fn finally(root: &Tree, clients: &[Client], names: &mut Names<'_>) ->
         Some(list) => list
             .one_or_many()
             .iter()
-            .map(|e| expect::reject_rates(e).and_then(|()| expect::expect(e, None, None, names)))
+            .map(|tree| condition(tree, Usage::AtEnd, names))
             .collect::<Result<_, _>>()?,
     };
     let leave_down = field("leave_down").filter(|tree| tree.boolean() == Some(true));
@@ -207,13 +205,8 @@ fn expected_violation(
 ) -> Result<ExpectedViolation, Diagnostic> {
     let name_tree = tree.field("name").unwrap_or(tree);
     let name = read::string(name_tree)?;
-    let own = names_invariant(name_tree, invariants)?.then_some(Checker::Invariant);
-    let Some(checker) = own.or(Checker::named(&name)) else {
-        let text = format!("no run reports \"{name}\": only `highwater check` finds it, in a history");
-        return Err(name_tree
-            .error(text)
-            .help("remove it here, save the history with `run --edn FILE`, and check that file"));
-    };
+    let checker =
+        if names_invariant(name_tree, invariants)? { Checker::Invariant } else { checker_of_run(name_tree)? };
 
     if let (Some(topic), Concern::Nodes | Concern::Program | Concern::Invariant) =
         (tree.field("topic"), checker.concern())
@@ -228,7 +221,7 @@ fn expected_violation(
 /// Returns true if the name of a violation refers to the scenario's own invariants, and false for a built-in checker.
 fn names_invariant(tree: &Tree, invariants: &[Tree]) -> Result<bool, Diagnostic> {
     let name = read::text(tree)?;
-    let Err(unknown) = expect::check_checker_name(name, &tree.span) else {
+    let Err(unknown) = check_checker_name(name, &tree.span) else {
         return Ok(name == Checker::Invariant.name());
     };
 

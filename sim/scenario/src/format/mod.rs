@@ -12,11 +12,13 @@ pub mod builtin;
 pub(crate) mod caveats;
 pub(crate) mod client_keys;
 pub(crate) mod clusters;
+pub mod condition;
 mod delivery;
 pub(crate) mod dependencies;
 pub(crate) mod end;
 mod http;
 pub mod ids;
+pub(crate) mod invariants;
 pub(crate) mod kafka_versions;
 pub mod liveness;
 pub(crate) mod mirror;
@@ -102,6 +104,7 @@ const SCENARIO_OBJECT: Object = Object {
              instead.",
         ),
         opt("clients", Schema::Map(&CLIENT), "The clients, each under a name that you choose."),
+        invariants::KEY,
         req("steps", Schema::List(&STEP), "The steps, in order."),
         opt("finally", FINALLY, "What happens after the last step, and what must hold then."),
         opt(

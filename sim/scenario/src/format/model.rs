@@ -39,6 +39,7 @@ pub struct Scenario {
     pub schemas: super::record_schemas::RecordSchemas,
     /// Steps in order, without those of other variants.
     pub steps: Vec<Step>,
+    pub invariants: Vec<crate::Invariant>,
     pub finally: Finally,
     /// Domain events that at least one run of a sweep should reach.
     pub sometimes: Vec<String>,
@@ -285,6 +286,21 @@ impl Scenario {
             |client: &Client| matches!(&client.kind, ClientKind::Admin { words, .. } if matches(words));
         self.clients.iter().any(is_of_admin)
             || self.any_step(&|step| step.verb.as_command().is_some_and(|it| matches(&it.words)))
+    }
+
+    /// Returns the conditions of the steps, the invariants and `finally`.
+    pub fn conditions(&self) -> Vec<&crate::Condition> {
+        let mut all: Vec<_> =
+            self.invariants.iter().map(|it| &it.condition).chain(&self.finally.expect).collect();
+        let mut steps: Vec<&Step> = self.steps.iter().collect();
+        while let Some(step) = steps.pop() {
+            match &step.verb {
+                crate::Verb::Expect(expect) => all.push(&expect.condition),
+                crate::Verb::Repeat(repeat) => steps.extend(&repeat.steps),
+                _ => {}
+            }
+        }
+        all
     }
 
     /// Returns the names of all producer processes and HTTP clients in file order. They identify the origin of a

@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-use wire::sorted::SortedSet;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::build::check_topic_name;
+use super::condition::ClientClass;
 use super::placement::cluster_named;
 use super::roles::{self, Defined};
 use super::values::parse_partition;
@@ -117,6 +118,8 @@ pub(crate) struct Names<'a> {
     pub clients: Vec<String>,
     /// The clients and instances that are programs.
     pub programs: Vec<String>,
+    /// What can be measured of each client and instance.
+    pub client_classes: SortedMap<String, ClientClass>,
     pub senders: Vec<Sender>,
     /// The `client.id`s that have connected, if the cluster has outside clients. Others may connect later.
     pub outside_clients: Option<SortedSet<String>>,
@@ -168,6 +171,13 @@ impl<'a> Names<'a> {
                 .iter()
                 .filter(|c| matches!(c.kind, crate::ClientKind::Program(_)))
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
+                .collect(),
+            client_classes: clients
+                .iter()
+                .flat_map(|client| {
+                    let names = client.processes().into_iter().chain([client.name.clone()]);
+                    names.map(|name| (name, ClientClass::of(&client.kind)))
+                })
                 .collect(),
             senders: Sender::all(clients),
             outside_clients: None,

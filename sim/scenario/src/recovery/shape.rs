@@ -101,6 +101,7 @@ impl Repair<'_> {
         // To take `action` for `section` would leave a step without a verb, and report that too.
         let lacks_verb = object.id == ObjectId::Step && verb_words().all(|verb| tree.field(verb).is_none());
         let is_candidate = |name: &&str| !lacks_verb || verb_words().any(|verb| verb == *name);
+        let original = (object.id == ObjectId::Expectation).then(|| tree.clone());
         let Kind::Map(entries) = &mut tree.kind else { return false };
         entries.retain_mut(|entry| {
             if self.errors.is_cut_short {
@@ -121,7 +122,9 @@ impl Repair<'_> {
                 entry.key = meant.name.to_owned();
                 self.damage.record_renaming(entry);
             }
-            let field = object.field(&entry.key).expect("an unknown key was renamed or removed");
+            let of_subject = original.as_ref().and_then(|tree| object.field_in(tree, &entry.key));
+            let field =
+                of_subject.or(object.field(&entry.key)).expect("an unknown key was renamed or removed");
             let is_kept = self.child(&field.schema, &mut entry.value, keys, &entry.key, &span);
             if let Some(scope) = ConfigScope::of(object.id).filter(|_| entry.key == "config") {
                 self.settings(scope, &mut entry.value, keys);

@@ -6,8 +6,9 @@
 mod takes;
 
 use crate::format::client_keys::SHARED_CLIENT_KEYS;
-use crate::format::verbs::expect::keys_of_subject;
-use crate::format::verbs::{SUBJECTS, VERBS};
+use crate::format::condition::schema::{filters_of, key_of};
+use crate::format::condition::{Measurable, SUBJECTS};
+use crate::format::verbs::VERBS;
 use crate::format::{SCENARIO, step};
 use crate::syntax::description::line_for;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema};
@@ -17,7 +18,7 @@ use takes::{anchor, takes};
 const PROSE: &str = include_str!("prose.md");
 
 /// The objects that have a top-level section. Any other object follows the first table that uses it.
-const CHAPTERS: [ObjectId; 9] = [
+const CHAPTERS: [ObjectId; 10] = [
     ObjectId::Scenario,
     ObjectId::Cluster,
     ObjectId::Topic,
@@ -25,6 +26,7 @@ const CHAPTERS: [ObjectId; 9] = [
     ObjectId::NodeReference,
     ObjectId::Step,
     ObjectId::Expectation,
+    ObjectId::Invariant,
     ObjectId::Finally,
     ObjectId::Variant,
 ];
@@ -107,7 +109,7 @@ impl ReferencePage {
         self.table(&step::COMMON, "");
 
         for verb in VERBS {
-            let fields = self.verb_or_subject("Step", step, verb.word(), verb.extra_keys);
+            let fields = self.verb_or_subject("Step", step, verb.word(), verb.extra_keys, &[]);
             self.inner_objects(4, &fields);
         }
     }
@@ -118,19 +120,29 @@ impl ReferencePage {
         self.index("The subjects are", "Expect", &SUBJECTS);
 
         for subject in SUBJECTS {
-            self.verb_or_subject("Expect", expectation, subject, &keys_of_subject(subject));
+            let fields = Measurable::of_subject(subject).filter(|field| field.key != subject);
+            let rows: Vec<String> =
+                fields.map(|field| row(&key_of(field), subject, &limits_of(field))).collect();
+            self.verb_or_subject("Expect", expectation, subject, filters_of(subject), &rows);
         }
         self.inner_objects(3, expectation.fields);
     }
 
     /// Adds the section of a verb or a subject, and returns the fields of its table. `keys` are those that go with it.
-    fn verb_or_subject(&mut self, kind: &str, object: &Object, owner: &str, keys: &[&str]) -> Vec<Field> {
+    fn verb_or_subject(
+        &mut self,
+        kind: &str,
+        object: &Object,
+        owner: &str,
+        keys: &[&str],
+        more_rows: &[String],
+    ) -> Vec<Field> {
         let field = |key: &str| *object.field(key).expect("the schema has each key of a verb or subject");
         let mut fields = vec![Field { required: true, ..field(owner) }];
         fields.extend(keys.iter().map(|key| field(key)));
 
         self.blocks.push(format!("### {kind} `{owner}`"));
-        self.table(&fields, owner);
+        self.blocks.push([&table_rows(&fields, owner), more_rows].concat().join("\n"));
         self.blocks.extend(prose_of(&format!("{kind} `{owner}`")));
         fields
     }
@@ -168,14 +180,26 @@ impl ReferencePage {
     }
 
     fn table(&mut self, fields: &[Field], owner: &str) {
-        let mut rows = vec!["| key | takes | meaning |".to_owned(), "| --- | --- | --- |".to_owned()];
-        for field in fields {
-            let bold = if field.required { "**" } else { "" };
-            let meaning = line_for(field.doc, owner).replace('|', "\\|");
-            rows.push(format!("| {bold}`{}`{bold} | {} | {meaning} |", field.name, takes(field, owner)));
-        }
-        self.blocks.push(rows.join("\n"));
+        self.blocks.push(table_rows(fields, owner).join("\n"));
     }
+}
+
+fn table_rows(fields: &[Field], owner: &str) -> Vec<String> {
+    let head = ["| key | takes | meaning |", "| --- | --- | --- |"].map(str::to_owned);
+    head.into_iter().chain(fields.iter().map(|field| row(field, owner, ""))).collect()
+}
+
+fn row(field: &Field, owner: &str, limits: &str) -> String {
+    let bold = if field.required { "**" } else { "" };
+    let meaning = line_for(field.doc, owner).replace('|', "\\|");
+    format!("| {bold}`{}`{bold} | {} | {meaning}{limits} |", field.name, takes(field, owner))
+}
+
+/// Says which clients have a field of a condition, and which nodes refuse it. Each sentence begins with a space.
+fn limits_of(field: &Measurable) -> String {
+    let clients: Vec<String> = field.clients.iter().map(|class| class.noun().to_owned()).collect();
+    let clients = (!clients.is_empty()).then(|| format!(" For a {}.", takes::either(&clients)));
+    clients.into_iter().chain(field.needs.map(|insight| format!(" {}", insight.limit()))).collect()
 }
 
 /// Collects the objects of a schema, each once, in the order of their first appearance.

@@ -12,8 +12,7 @@ pub(super) fn takes(field: &Field, owner: &str) -> String {
         return line_for(text, owner).to_owned();
     }
 
-    let set = field.values.iter().find(|set| set.subject.is_none_or(|subject| subject == owner));
-    either(&singular(&field.schema, set))
+    either(&singular(&field.schema, field.values.first()))
 }
 
 /// Returns the anchor of a heading, with its `#`.
@@ -101,7 +100,7 @@ fn link_to_many(noun: &str, target: &str) -> String {
 }
 
 /// Joins alternatives as "a, b or c".
-fn either(alternatives: &[String]) -> String {
+pub(super) fn either(alternatives: &[String]) -> String {
     match alternatives {
         [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
         _ => alternatives.concat(),

@@ -96,6 +96,7 @@ pub enum ObjectId {
     HttpStub,
     Intercept,
     InterceptAction,
+    Invariant,
     Latencies,
     LatencyTail,
     Link,
@@ -150,6 +151,8 @@ pub struct Field {
     pub(crate) values: &'static [ValueSet],
     /// Replaces the reference page's description of the schema. It has lines like `doc`.
     pub(crate) takes: Option<&'static str>,
+    /// The subject whose field this is, in a condition. Several subjects can each have a field of one name.
+    pub(crate) subject: Option<&'static str>,
 }
 
 impl Field {
@@ -166,7 +169,7 @@ impl Field {
 
 /// Defines an optional key.
 pub const fn opt(name: &'static str, schema: Schema, doc: &'static str) -> Field {
-    Field { name, schema, required: false, doc, values: &[], takes: None }
+    Field { name, schema, required: false, doc, values: &[], takes: None, subject: None }
 }
 
 /// Defines a required key.
@@ -359,7 +362,10 @@ const SIZE: &str = "^[0-9]+(\\.[0-9]+)?(B|[KMG]i?B)?$";
 impl Object {
     fn check(&self, tree: &Tree) -> Result<(), Diagnostic> {
         for entry in tree.entries() {
-            self.field(&entry.key).ok_or_else(|| self.unknown_key(entry))?.schema.check(&entry.value)?;
+            self.field_in(tree, &entry.key)
+                .ok_or_else(|| self.unknown_key(entry))?
+                .schema
+                .check(&entry.value)?;
         }
         let missing = self.fields.iter().find(|f| f.required && tree.field(f.name).is_none());
         missing.map_or(Ok(()), |field| Err(self.missing_key(tree, field)))
@@ -369,8 +375,30 @@ impl Object {
         self.fields.iter().find(|field| field.name == key)
     }
 
+    /// Like [`Self::field`], but prefers the field of the subject that `object` names.
+    pub(crate) fn field_in(&self, object: &Tree, key: &str) -> Option<&'static Field> {
+        let first = self.field(key)?;
+        if first.subject.is_none() {
+            return Some(first);
+        }
+        let is_own =
+            |field: &&Field| field.name == key && field.subject.and_then(|it| object.field(it)).is_some();
+        self.fields.iter().find(is_own).or(Some(first))
+    }
+
+    /// Returns the keys, each once.
+    fn keys(&self) -> Vec<&'static str> {
+        let mut keys = Vec::new();
+        for field in self.fields {
+            if !keys.contains(&field.name) {
+                keys.push(field.name);
+            }
+        }
+        keys
+    }
+
     pub(crate) fn unknown_key(&self, entry: &Entry) -> Diagnostic {
-        let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
+        let known = self.keys();
         let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
         let diagnostic = entry.key_error(format!("unknown {kind} \"{}\" in {}", entry.key, self.name));
         diagnostic.suggest(&entry.key, &known)
@@ -383,8 +411,7 @@ impl Object {
             .map(|field| format!("\"{}\", which is {}", field.name, field.schema.expected()))
             .collect();
         if needs.is_empty() {
-            let names: Vec<&str> = self.fields.iter().map(|field| field.name).collect();
-            return format!("the keys of {}: {}", self.name, names.join(", "));
+            return format!("the keys of {}: {}", self.name, self.keys().join(", "));
         }
         format!("{} needs the key {}", self.name, needs.join(", and the key "))
     }
@@ -397,20 +424,37 @@ impl Object {
         ))
     }
 
+    /// Returns the JSON Schema of a key, which accepts what any field of that name does.
+    fn json_schema_of_key(&self, key: &str, definitions: &mut Map<String, Value>) -> Value {
+        let fields: Vec<&Field> = self.fields.iter().filter(|field| field.name == key).collect();
+        let mut schemas = Vec::new();
+        let mut lines = Vec::new();
+        for field in &fields {
+            let mut schema = field.schema.json_schema(definitions);
+            add_suggestions(&mut schema, field.values);
+            schemas.push(schema);
+
+            let subject = field.subject.filter(|_| fields.len() > 1);
+            lines.push(subject.map_or(String::new(), |it| format!("{it}: ")) + &without_links(field.doc));
+        }
+
+        schemas.dedup();
+        let mut schema = if schemas.len() == 1 { schemas.remove(0) } else { json!({ "anyOf": schemas }) };
+        if let Value::Object(map) = &mut schema
+            && !map.contains_key("$ref")
+        {
+            map.insert("description".to_owned(), json!(lines.join("\n")));
+        }
+        schema
+    }
+
     fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
         if !definitions.contains_key(self.name) {
             // Insert a placeholder while the fields are visited, since schemas can be recursive.
             definitions.insert(self.name.to_owned(), Value::Null);
             let mut properties = Map::new();
-            for field in self.fields {
-                let mut json_schema = field.schema.json_schema(definitions);
-                add_suggestions(&mut json_schema, field.values);
-                if let Value::Object(map) = &mut json_schema
-                    && !map.contains_key("$ref")
-                {
-                    map.insert("description".to_owned(), json!(without_links(field.doc)));
-                }
-                properties.insert(field.name.to_owned(), json_schema);
+            for key in self.keys() {
+                properties.insert(key.to_owned(), self.json_schema_of_key(key, definitions));
             }
             let required: Vec<&str> = self.fields.iter().filter(|f| f.required).map(|f| f.name).collect();
             let mut json_schema = json!({

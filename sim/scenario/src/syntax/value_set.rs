@@ -10,8 +10,6 @@ use serde_json::{Value, json};
 pub(crate) struct ValueSet {
     pub names: fn() -> Vec<&'static str>,
     pub listing: Listing,
-    /// The subject of an expectation to which the set is restricted.
-    pub subject: Option<&'static str>,
 }
 
 /// The place where the manual lists a [`ValueSet`]. A `noun` has its article, as in "an event".
@@ -33,12 +31,7 @@ impl ValueSet {
 
     /// Defines a set to which the tables link.
     pub(crate) const fn long(names: fn() -> Vec<&'static str>, listing: Listing) -> ValueSet {
-        ValueSet { names, listing, subject: None }
-    }
-
-    /// Restricts the set to the expectations on one subject.
-    pub(crate) const fn for_subject(self, subject: &'static str) -> ValueSet {
-        ValueSet { subject: Some(subject), ..self }
+        ValueSet { names, listing }
     }
 }
 

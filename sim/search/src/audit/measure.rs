@@ -168,7 +168,7 @@ impl Finished<'_> {
 
     /// Returns what an optional expectation on a subject has found, if it did not hold.
     fn gave_up_on(&self, subject: &Expected) -> Option<&str> {
-        let is_about = |index: usize| matches!(&self.scenario.steps[index].verb, Verb::Expect(it) if it.subject == *subject);
+        let is_about = |index: usize| matches!(&self.scenario.steps[index].verb, Verb::Expect(it) if it.condition.subject == *subject);
         self.report
             .steps
             .iter()

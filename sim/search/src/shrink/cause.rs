@@ -11,7 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reports::{Cause, OutageKind, OutageReport, RunReport};
-use scenario::{Expect, ExpectField, Scenario, Subject, Verb};
+use scenario::condition::Input;
+use scenario::{Condition, Scenario, Subject, Verb};
 
 use super::goal::Goal;
 
@@ -64,16 +65,16 @@ impl Circumstances {
         }
 
         let of_steps = scenario.steps.iter().filter_map(|step| match &step.verb {
-            Verb::Expect(expect) => Some(&**expect),
+            Verb::Expect(expect) => Some(&expect.condition),
             _ => None,
         });
-        let mut failed: Vec<&Expect> = of_steps.collect();
+        let mut failed: Vec<&Condition> = of_steps.collect();
         if failed.is_empty() {
             failed.extend(&scenario.finally.expect);
         }
         // A count of lost, duplicated or missed messages is explained by a finding, and not by an outage.
-        failed.retain(|expect| goal.cause.is_some() && !expect.any(ExpectField::needs_logs));
-        let outage = |expect: &&Expect| (expect.subject.clone(), longest_outage(report, &expect.subject));
+        failed.retain(|expect| goal.cause.is_some() && !expect.depends_on(Input::WholeLogs));
+        let outage = |expect: &&Condition| (expect.subject.clone(), longest_outage(report, &expect.subject));
 
         Some(Circumstances {
             copies: copies(report),

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use scenario::condition::{Insight, Test};
 use scenario::diagnostic::Diagnostic;
 use scenario::{
-    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Expect, ExpectField, ExpectedViolation,
-    ExpectedViolations, LAB, LinkSettings, Matcher, RollUntil, Scenario, Step, Subject, Target, Verb,
+    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Condition, ExpectedViolation,
+    ExpectedViolations, LAB, LinkSettings, RollUntil, Scenario, Step, Target, Verb,
 };
 use world::intercept::{Action, Victim};
 
@@ -120,7 +121,7 @@ pub struct UnsupportedFeature {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
     File,
-    /// A step that begins on this line, counted from 1.
+    /// A step or an invariant that begins on this line, counted from 1.
     Step(usize),
     Finally,
 }
@@ -195,11 +196,12 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
         check.require(Capability::CpuLimit, Origin::File, "cpu_limit")?;
     }
     scenario.steps.iter().try_for_each(|step| check.step(step))?;
+    scenario.invariants.iter().try_for_each(|it| check.condition(&it.condition, Origin::Step(it.line)))?;
     if scenario.finally.leave_down {
         check.require(Capability::BrokersLeftDown, Origin::Finally, "leave_down")?;
     }
     scenario.finally.violations.iter().try_for_each(|expected| check.expected_violations(expected))?;
-    scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))
+    scenario.finally.expect.iter().try_for_each(|condition| check.condition(condition, Origin::Finally))
 }
 
 /// Checks a step that is added while the scenario runs.
@@ -274,7 +276,7 @@ impl Check<'_> {
                 }
             }
             Verb::Repeat(repeat) => repeat.steps.iter().try_for_each(|step| self.step(step))?,
-            Verb::Expect(expect) => self.expectation(expect, origin)?,
+            Verb::Expect(expect) => self.condition(&expect.condition, origin)?,
             Verb::Cut(cut) => {
                 require(Capability::Cut)?;
                 self.link_kinds(&cut.a, &cut.b).try_for_each(require)?;
@@ -355,32 +357,26 @@ impl Check<'_> {
             .chain((has_program(a, b) && has_program(b, a)).then_some(Capability::LinksBetweenPrograms))
     }
 
-    fn expectation(&self, expect: &Expect, origin: Origin) -> Result<(), UnsupportedFeature> {
-        if let Subject::Violation(matcher) = &expect.subject {
-            self.checker(word_in(matcher), origin)?;
-        }
-        for (field, matcher) in &expect.fields {
-            let capability = match field {
-                ExpectField::LogEnd => Capability::LogEndOffsets,
-                ExpectField::Rebalances => Capability::RebalanceCounts,
-                ExpectField::LongestOutage => Capability::Outages,
-                ExpectField::Event if OBSERVABLE_EVENTS.contains(&word_in(matcher)) => Capability::NodeEvents,
-                ExpectField::Event => Capability::InnerNodeEvents,
-                ExpectField::Missed if self.deletes_records => Capability::DeletionCauses,
-                _ => continue,
+    fn condition(&self, condition: &Condition, origin: Origin) -> Result<(), UnsupportedFeature> {
+        for check in &condition.checks {
+            let capability = match check.field.needs {
+                Some(Insight::LogEnds) => Capability::LogEndOffsets,
+                Some(Insight::Rebalances) => Capability::RebalanceCounts,
+                Some(Insight::Outages) => Capability::Outages,
+                Some(Insight::Events) => Capability::NodeEvents,
+                Some(Insight::DeletionCauses) if self.deletes_records => Capability::DeletionCauses,
+                Some(Insight::DeletionCauses) | None => continue,
             };
-            self.require(capability, origin, field.key())?;
+            self.require(capability, origin, check.field.key)?;
         }
-        Ok(())
-    }
-}
 
-/// Returns the name that a matcher requires or rules out.
-fn word_in(matcher: &Matcher) -> &str {
-    match matcher {
-        Matcher::Word(name) => name,
-        Matcher::Not(inner) => word_in(inner),
-        _ => "",
+        condition.atoms().into_iter().try_for_each(|(atom, _)| match atom {
+            Test::Violation(name) => self.checker(name, origin),
+            Test::Event(kind, _) if !OBSERVABLE_EVENTS.contains(&kind.name) => {
+                self.require(Capability::InnerNodeEvents, origin, "event")
+            }
+            _ => Ok(()),
+        })
     }
 }
 

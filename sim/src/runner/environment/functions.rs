@@ -18,7 +18,7 @@ pub(crate) fn advance(
     dependence: TimeDependence,
     done: &mut dyn FnMut(&ScenarioRunner, &World) -> bool,
 ) -> Result<bool, RunFailure> {
-    runner.observer.observe(stage.world_mut());
+    runner.observe(stage.world_mut());
     if done(runner, stage.world()) {
         return Ok(true);
     }
@@ -32,7 +32,7 @@ pub(crate) fn advance(
                 Some(at) => stage.run_until_event(at, next_poll(runner, before))?,
                 None => stage.run_until(limit)?,
             }
-            let had_events = runner.observer.observe(stage.world_mut());
+            let had_events = runner.observe(stage.world_mut());
             let now = stage.world().now();
             runner.sample_outages_if_due(stage.world());
             let is_new_interval = now.0 / POLL_INTERVAL != before.0 / POLL_INTERVAL;

@@ -73,7 +73,7 @@ impl Environment for Simulation {
     }
 
     fn deliver_events(&mut self, runner: &mut ScenarioRunner) {
-        runner.observer.observe(self.world_mut());
+        runner.observe(self.world_mut());
     }
 
     fn add_process(&mut self, spec: ProcSpec) -> ProcId {
@@ -239,7 +239,7 @@ fn advance(
     if stage.world().has_functions() {
         return super::functions::advance(runner, stage, deadline, dependence, &mut done);
     }
-    runner.observer.observe(stage.world_mut());
+    runner.observe(stage.world_mut());
     if done(runner, stage.world()) {
         return Ok(true);
     }
@@ -249,7 +249,7 @@ fn advance(
         let timed_change = next_timed_change(dependence, runner, stage.world().now());
         if let Some(at) = timed_change.filter(|at| *at < next_event.unwrap_or(deadline)) {
             stage.run_until(at)?;
-            runner.observer.observe(stage.world_mut());
+            runner.observe(stage.world_mut());
             if done(runner, stage.world()) {
                 return Ok(true);
             }
@@ -262,7 +262,7 @@ fn advance(
         let poll_at = next_poll(runner, stage.world().now());
         let had_events = loop {
             stage.run_until_event(limit, poll_at)?;
-            let had_events = runner.observer.observe(stage.world_mut());
+            let had_events = runner.observe(stage.world_mut());
             // Fast path: `poll_at` stays valid unless consumers process records or a config change is propagating.
             let is_busy =
                 runner.observer.clients.processing.due().is_some() || runner.observer.config_change_pending();
@@ -289,7 +289,7 @@ fn advance(
         runner.check_time_limit(now, "virtual time")?;
     }
     stage.run_until(deadline)?;
-    runner.observer.observe(stage.world_mut());
+    runner.observe(stage.world_mut());
     runner.sample_outages_if_due(stage.world());
     Ok(done(runner, stage.world()))
 }

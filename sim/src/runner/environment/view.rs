@@ -1,17 +1,14 @@
 //! The state that expectations are evaluated against, taken from the observer and directly from the nodes.
 
 use broker_core::coordinator::group::GroupView;
-use broker_core::event::{PartitionState, TopicPartition};
 use broker_core::raft::ReplicaKey;
-use scenario::{Client, ClientKind, Expect, ExpectField, Subject, Target};
-use wire::sorted::{SortedMap, SortedSet};
-use world::{LogView, ProcState, World};
+use scenario::Target;
+use world::{LogView, ProcId, ProcState, World};
 
 use crate::observer::logs::LogContent;
-use crate::observer::stats::ClientStats;
 use crate::runner::ScenarioRunner;
 use crate::runner::TargetError;
-use crate::runner::steps::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
+use crate::runner::steps::evaluate::{GroupSnapshot, GroupUnavailable, LeaderOffsets, QuorumView, View};
 
 /// A read-only view of a run between two simulation steps.
 pub struct SimView<'a> {
@@ -83,24 +80,35 @@ impl SimView<'_> {
 }
 
 impl View for SimView<'_> {
+    fn runner(&self) -> &ScenarioRunner {
+        self.runner
+    }
+
+    fn offsets(&self, leader: i32, topic: &str, partition: i32) -> Option<LeaderOffsets> {
+        let (_, log) = self.replica(leader, topic, partition)?;
+        Some(LeaderOffsets { start: log.start, end: log.end, high_watermark: log.high_watermark })
+    }
+
+    fn have_different_ends(&self, brokers: &[i32], topic: &str, partition: i32) -> Option<bool> {
+        let mut ends = brokers.iter().map(|broker| self.log_end(*broker, topic, partition));
+        let first = ends.next()??;
+        ends.find(|end| *end != Some(first)).map_or(Some(false), |other| other.map(|_| true))
+    }
+
+    fn coordinated_group(&self, name: &str) -> Result<GroupSnapshot, GroupUnavailable> {
+        let view = self
+            .group_view(name)
+            .ok_or_else(|| GroupUnavailable::NoCoordinator { group: name.to_owned() })?;
+        Ok(GroupSnapshot {
+            state: view.state.to_owned(),
+            generation: view.generation,
+            members: view.members.into_iter().map(|it| (it.client_id.to_string(), it.partitions)).collect(),
+            committed: view.committed,
+        })
+    }
+
     fn now(&self) -> u64 {
         self.world.now().0
-    }
-
-    fn changed_at(&self) -> u64 {
-        self.runner.changed_at().0
-    }
-
-    fn partitions(&self, topic: &str) -> Vec<i32> {
-        self.partition_states(topic).map(|(partition, _)| partition).collect()
-    }
-
-    fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
-        self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
-    }
-
-    fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
-        self.log(topic, partition).map(|log| (log.end, log.high_watermark))
     }
 
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
@@ -115,17 +123,9 @@ impl View for SimView<'_> {
         Some(true)
     }
 
-    fn client(&self, name: &str) -> Option<&ClientStats> {
-        self.runner.observer.stats(name)
-    }
-
     fn printed(&self, name: &str) -> Option<String> {
         let names = self.runner.resolve(self.world, &Target::Name(name.to_owned())).ok()?;
         self.runner.observer.printed(names.iter().map(|name| self.world.proc(name)))
-    }
-
-    fn starts(&self, name: &str) -> usize {
-        self.runner.observer.program_starts(name).count()
     }
 
     fn node_state(&self, name: &str) -> String {
@@ -137,7 +137,7 @@ impl View for SimView<'_> {
                 Some(node) => match node.state() {
                     broker_core::node::NodeState::Starting => "starting",
                     broker_core::node::NodeState::Stopping => "stopping",
-                    _ if self.is_fenced(name) => "fenced",
+                    _ if self.is_fenced(proc) => "fenced",
                     _ => "running",
                 }
                 .to_owned(),
@@ -145,18 +145,6 @@ impl View for SimView<'_> {
             },
             other => other.to_string(),
         }
-    }
-
-    fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
-        self.runner.observer.node_events.of(name)
-    }
-
-    fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {
-        self.group_with(name, &|_| true)
-    }
-
-    fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, GroupUnavailable> {
-        self.group_with(name, &|wanted| expect.has(wanted))
     }
 
     fn account(&self, group: &str) -> crate::runner::GroupAccount {
@@ -170,7 +158,7 @@ impl View for SimView<'_> {
         let members: Vec<_> = controllers
             .clone()
             .filter_map(|n| {
-                let node = self.world.node_view(self.world.proc(&n.name)?)?;
+                let node = self.world.node_view(*self.runner.observer.cluster.nodes.get(&n.id)?)?;
                 Some((n.id, node.quorum_member()))
             })
             .collect();
@@ -198,57 +186,8 @@ impl View for SimView<'_> {
         view
     }
 
-    fn intercept_hits(&self, name: &str) -> Option<u64> {
-        self.runner.observer.intercepts.hits(name)
-    }
-
-    fn longest_outage(&self, of: &Subject) -> f64 {
-        let scenario = &self.runner.scenario;
-        let (processes, group) = match of {
-            Subject::Group(group) => (Vec::new(), Some(group)),
-            Subject::Client(name) => {
-                let client =
-                    scenario.clients.iter().find(|it| it.name == *name || it.processes().contains(name));
-                let group = client.and_then(|client| match &client.kind {
-                    ClientKind::Consumer { group, topics, .. } => {
-                        group.as_ref().filter(|_| !topics.is_empty())
-                    }
-                    ClientKind::Transactional { group, .. } => Some(group),
-                    _ => None,
-                });
-                (
-                    client
-                        .filter(|it| it.name == *name)
-                        .map_or_else(|| vec![name.clone()], Client::processes),
-                    group,
-                )
-            }
-            _ => return 0.0,
-        };
-        let group = group.map(|group| scenario.cluster.qualify(group));
-        self.runner.observer.outages.longest(self.world.now(), |process, its_group| {
-            processes.iter().any(|name| name == process) || (group.is_some() && group.as_deref() == its_group)
-        })
-    }
-
     fn mirrors(&self) -> Vec<reports::MirrorReport> {
         self.runner.mirror_reports(self.world)
-    }
-
-    fn violations(&self) -> SortedSet<String> {
-        self.runner.observer.finding_names()
-    }
-
-    fn has_violation(&self, name: &str) -> bool {
-        self.runner.observer.findings().iter().any(|(_, finding)| finding.matches_name(name))
-    }
-
-    fn has_unwanted_violation(&self, name: &str) -> bool {
-        self.runner
-            .observer
-            .findings()
-            .iter()
-            .any(|(_, it)| it.matches_name(name) && !it.is_always_tolerated())
     }
 
     fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError> {
@@ -268,75 +207,14 @@ impl SimView<'_> {
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
-    /// Returns a group's state. Expensive fields are computed only if `needed` accepts their names.
-    fn group_with(
-        &self,
-        name: &str,
-        wanted: &dyn Fn(ExpectField) -> bool,
-    ) -> Result<GroupState, GroupUnavailable> {
-        let view = self
-            .group_view(name)
-            .ok_or_else(|| GroupUnavailable::NoCoordinator { group: name.to_owned() })?;
-        let mut group = GroupState {
-            state: view.state.to_owned(),
-            members: view.members.len(),
-            rebalances: view.generation,
-            ..GroupState::default()
-        };
-        for member in view.members.iter().filter(|_| wanted(ExpectField::Assigned)) {
-            let partitions = group.assigned.entry(member.client_id.to_string()).or_default();
-            partitions.extend(member.partitions.iter().map(ToString::to_string));
-            partitions.sort();
-        }
-        if wanted(ExpectField::Committed) {
-            group.committed = view.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
-        }
-        if wanted(ExpectField::Lag) {
-            group.lag = self.lag(name, &view.committed);
-        }
-        let processed = self.runner.observer.clients.processing.group(name);
-        group.processed = processed.records;
-        group.reprocessed = processed.reprocessed;
-        Ok(group)
-    }
-
-    /// Returns a group's total lag on the topics that its clients read or that it has committed offsets for.
-    fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
-        let read = self.runner.scenario.topics_of_group(group);
-        let mut topics: SortedSet<&str> = read.iter().map(String::as_str).collect();
-        topics.extend(committed.keys().map(|at| &*at.topic));
-        let mut lag = 0;
-        for topic in topics {
-            for (partition, state) in self.partition_states(topic) {
-                let (_, log) = self.replica(state.leader, topic, partition)?;
-                let from =
-                    committed.get(&TopicPartition::new(topic, partition)).copied().unwrap_or(log.start);
-                lag += (log.high_watermark - from).max(0);
-            }
-        }
-        Some(lag)
-    }
-
-    /// Returns the committed state of each partition of a topic.
-    fn partition_states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
-        let all = self
-            .runner
-            .observer
-            .cluster
-            .partitions
-            .range((topic.to_owned(), 0)..=(topic.to_owned(), i32::MAX));
-        all.map(|((_, partition), state)| (*partition, state))
-    }
-
     /// Returns true if a broker is fenced in the newest metadata image of any running node.
-    fn is_fenced(&self, name: &str) -> bool {
-        let Some(nodes) = self.runner.scenario.cluster_of_node(name).map(|cluster| &cluster.nodes) else {
-            return false;
-        };
-        let Some(def) = nodes.iter().find(|n| n.name == name && n.broker) else { return false };
-        let images =
-            nodes.iter().filter_map(|n| self.world.node_view(self.world.proc(&n.name)?)).map(|n| n.image());
-        let newest = images.max_by_key(|i| i.offset);
-        newest.and_then(|i| i.broker(def.id)).is_some_and(|b| b.fenced)
+    fn is_fenced(&self, proc: ProcId) -> bool {
+        let observer = &self.runner.observer;
+        let nodes = &observer.state_of(observer.cluster_of(proc)).nodes;
+        let Some((id, _)) = nodes.iter().find(|(_, known)| **known == proc) else { return false };
+
+        let images = nodes.values().filter_map(|proc| self.world.node_view(*proc)).map(|node| node.image());
+        let newest = images.max_by_key(|image| image.offset);
+        newest.and_then(|image| image.broker(*id)).is_some_and(|broker| broker.fenced)
     }
 }

@@ -28,6 +28,7 @@ impl ScenarioRunner {
         self.observer.outages.history.finish();
         self.end_intercepts(env)?;
         env.deliver_events(self);
+        self.end_invariants_on_states(env.probe());
         self.observer.timeline.begin_closing();
         let drained = self.drain(env).await;
         self.select(ClusterId::FIRST);
@@ -46,6 +47,7 @@ impl ScenarioRunner {
         for id in self.cluster_ids().filter(|id| *id != of_programs).chain([of_programs]) {
             self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
         }
+        self.end_invariants(env.probe());
         self.check_result_commands()?;
         self.check_intercepts_fired()?;
         self.check_background_commands(env.probe())?;

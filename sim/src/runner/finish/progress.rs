@@ -4,14 +4,14 @@
 //! written for. Such a run does not pass unless an expectation of the scenario allows zero progress. Clients
 //! that were never started, and consumers of empty topics, are exempt.
 
-use scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Subject, Verb};
+use scenario::condition::{ClientFigure, FieldCheck, FieldType, Figure, GroupFigure, Named, Test};
+use scenario::{Client, ClientKind, Cluster, Condition, Subject, Verb};
 use wire::ErrorCode;
 
 use crate::observer::stats::ClientStats;
 use crate::runner::ScenarioRunner;
 use crate::runner::environment::ClusterProbe;
 use crate::runner::environment::capabilities::any_verb;
-use crate::runner::steps::evaluate::{number, word};
 
 impl ScenarioRunner {
     /// Describes the running consumers that have received nothing although records are available to them.
@@ -21,7 +21,7 @@ impl ScenarioRunner {
                 && stats.received == 0
                 && stats.fatal_error.is_none()
         });
-        let describe = |client| Some(message(client, ExpectField::Received, &probe.unread_by(self, client)?));
+        let describe = |client| Some(message(client, "received", &probe.unread_by(self, client)?));
         stalled.filter_map(|(client, _)| describe(client)).collect()
     }
 
@@ -30,10 +30,10 @@ impl ScenarioRunner {
         let mut messages = Vec::new();
         for (client, stats) in self.clients_that_must_progress() {
             let (progress, field) = match client.kind {
-                ClientKind::Consumer { .. } => (stats.received, ExpectField::Received),
+                ClientKind::Consumer { .. } => (stats.received, "received"),
                 // For a client that aborts every transaction, aborts are progress.
-                ClientKind::Transactional { abort_every: 1, .. } => (stats.aborted, ExpectField::Acked),
-                _ => (stats.acked, ExpectField::Acked),
+                ClientKind::Transactional { abort_every: 1, .. } => (stats.aborted, "acked"),
+                _ => (stats.acked, "acked"),
             };
             // A killed client may not have had the time.
             if progress > 0 || stats.killed {
@@ -66,15 +66,17 @@ impl ScenarioRunner {
     fn clients_that_must_progress(&self) -> impl Iterator<Item = (&Client, &ClientStats)> {
         let scenario = &self.scenario;
         let is_exempt = |client: &Client| {
-            let allows = |expect: &Expect| allows_no_progress(expect, client, &scenario.cluster);
+            let allows = |condition: &Condition| allows_no_progress(condition, client, &scenario.cluster);
             matches!(
                 client.kind,
                 ClientKind::Hostile { .. }
                     | ClientKind::Admin { .. }
                     | ClientKind::Mirror(_)
                     | ClientKind::Program(_)
-            ) || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
-                || scenario.finally.expect.iter().any(allows)
+            ) || any_verb(
+                &scenario.steps,
+                &|verb| matches!(verb, Verb::Expect(expect) if allows(&expect.condition)),
+            ) || scenario.finally.expect.iter().any(allows)
         };
         let clients = scenario
             .clients
@@ -119,21 +121,21 @@ impl ScenarioRunner {
     }
 }
 
-fn message(client: &Client, field: ExpectField, reason: &str) -> String {
-    let (name, field) = (&client.name, field.key());
+fn message(client: &Client, field: &str, reason: &str) -> String {
+    let name = &client.name;
     format!(
         "{name} made no progress: {reason}. If that is intended, expect it: {{ \"client\": \"{name}\", \"{field}\": 0 }}"
     )
 }
 
 /// Returns whether an expectation is about a client or its group, and holds for one that makes no progress.
-fn allows_no_progress(expect: &Expect, client: &Client, cluster: &Cluster) -> bool {
+fn allows_no_progress(condition: &Condition, client: &Client, cluster: &Cluster) -> bool {
     let group = match &client.kind {
         ClientKind::Consumer { group, .. } => group.as_deref(),
         ClientKind::Transactional { group, .. } => Some(group.as_str()),
         _ => None,
     };
-    let allows = match &expect.subject {
+    let allows = match &condition.subject {
         Subject::Client(name) if *name == client.name || client.processes().contains(name) => {
             holds_for_idle_client
         }
@@ -142,30 +144,31 @@ fn allows_no_progress(expect: &Expect, client: &Client, cluster: &Cluster) -> bo
         }
         _ => return false,
     };
-    expect.fields.iter().any(|(field, matcher)| allows(*field, matcher))
+    condition.checks.iter().any(allows)
 }
 
-fn holds_for_idle_client(field: ExpectField, matcher: &Matcher) -> bool {
-    match field {
-        ExpectField::Sent
-        | ExpectField::Acked
-        | ExpectField::Received
-        | ExpectField::Processed
-        | ExpectField::Committed => number(matcher, 0.0),
-        ExpectField::Failed | ExpectField::Indefinite | ExpectField::Aborted => !number(matcher, 0.0),
-        ExpectField::AckedRate | ExpectField::ReceivedRate => {
-            matches!(matcher, Matcher::Rate { at_least, .. } if at_least.is_none_or(|low| low <= 0.0))
-        }
-        ExpectField::LastError => !word(matcher, "none", "").1,
+fn holds_for_idle_client(FieldCheck { field, test }: &FieldCheck) -> bool {
+    use ClientFigure::*;
+    match field.value {
+        FieldType::Number(Figure::Client(Sent | Acked | Received | Processed | Committed))
+        | FieldType::Rate(_) => test.accepts_number(0.0),
+        FieldType::Number(Figure::Client(Failed | Indefinite | Aborted)) => !test.accepts_number(0.0),
+        FieldType::Name(Named::LastError) => !test.accepts_name("none"),
         _ => false,
     }
 }
 
-fn holds_for_idle_group(field: ExpectField, matcher: &Matcher) -> bool {
-    match field {
-        ExpectField::Members | ExpectField::Processed | ExpectField::Committed => number(matcher, 0.0),
-        ExpectField::Lag => !number(matcher, 0.0),
-        ExpectField::State => ["Empty", "Dead"].iter().any(|state| word(matcher, state, "").1),
+fn holds_for_idle_group(FieldCheck { field, test }: &FieldCheck) -> bool {
+    match field.value {
+        FieldType::Number(Figure::Group(GroupFigure::Members | GroupFigure::Processed)) => {
+            test.accepts_number(0.0)
+        }
+        FieldType::Offsets => {
+            matches!(test.atoms()[0], (Test::Number(Figure::CommittedOffset(None), _), _))
+                && test.accepts_number(0.0)
+        }
+        FieldType::Number(Figure::Group(GroupFigure::Lag)) => !test.accepts_number(0.0),
+        FieldType::Name(Named::GroupState) => test.accepts_name("Empty") || test.accepts_name("Dead"),
         _ => false,
     }
 }

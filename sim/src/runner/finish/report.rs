@@ -85,7 +85,7 @@ impl ScenarioRunner {
                 .collect(),
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
-            invariants: Vec::new(),
+            invariants: self.invariant_reports(),
             outages: self.observer.outages.reports(self.observer.origin, probe.now()),
             ledger,
             clients: self.client_reports(),
@@ -108,6 +108,7 @@ impl ScenarioRunner {
                 .cloned()
                 .chain(self.observer.programs.warnings())
                 .chain(crash_warnings)
+                .chain(self.polling_warning(probe))
                 .chain(self.observer.intercepts.warnings())
                 .collect(),
             reproduce: reproduce.to_owned(),
@@ -189,6 +190,9 @@ impl ScenarioRunner {
     fn final_verdict(&self) -> (Verdict, Option<String>) {
         if let Some((_, reason)) = self.violation_mismatch() {
             return (Verdict::Violation, Some(reason));
+        }
+        if let Some(reason) = self.unmeasured_invariant() {
+            return (Verdict::Expectation, Some(reason));
         }
         if !self.stalled_clients.is_empty() {
             return (Verdict::Expectation, Some(condense::list(self.stalled_clients.iter(), "; ")));
@@ -379,7 +383,7 @@ impl ScenarioRunner {
                 continue;
             }
             let Some(stats) = self.observer.stats(&client.name) else { continue };
-            let quantile = |q| stats.quantile_ms(q, None);
+            let quantile = |q| stats.latencies.quantile_ms(q);
             let report = ClientReport {
                 sent: stats.sent,
                 acked: stats.acked,

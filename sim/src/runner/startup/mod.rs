@@ -58,6 +58,7 @@ impl ScenarioRunner {
                 Tone::Plain,
             );
         });
+        self.begin_invariants(env);
         self.start_clients(env).await
     }
 

@@ -5,7 +5,8 @@
 
 use broker_core::event::PartitionState;
 use history::outage::Awaited;
-use scenario::{Expect, ExpectField, Matcher, Subject};
+use scenario::condition::{FieldCheck, FieldType, Figure, Named, NodeList, PartitionFigure, Test};
+use scenario::{Condition, Subject};
 use wire::TopicPartition;
 
 use super::evaluate::{self, View};
@@ -14,30 +15,32 @@ use super::evaluate::{self, View};
 const MAX_ABSENT_REPLICAS: usize = 8;
 
 /// Returns the states with which the first unmet field of an expectation would be as expected.
-pub(super) fn awaited_by(expect: &Expect, view: &dyn View) -> Vec<Awaited> {
-    match &expect.subject {
+pub(crate) fn awaited_by(condition: &Condition, view: &dyn View) -> Vec<Awaited> {
+    match &condition.subject {
         Subject::Partition(topic, number) => {
-            Vec::from_iter(of_partition(expect, view, topic, *number).flatten())
+            Vec::from_iter(of_partition(condition, view, topic, *number).flatten())
         }
         Subject::Topic(topic) => {
             let mut partitions = view.partitions(topic).into_iter();
-            Vec::from_iter(partitions.find_map(|number| of_partition(expect, view, topic, number)).flatten())
+            Vec::from_iter(
+                partitions.find_map(|number| of_partition(condition, view, topic, number)).flatten(),
+            )
         }
         Subject::Node(target) => {
-            let accepts =
-                |state: &str| expect.get(ExpectField::State).is_none_or(|it| evaluate::word(it, state, "").1);
+            let check =
+                condition.checks.iter().find(|check| check.field.value == FieldType::Name(Named::NodeState));
+            let accepts = |state: &str| check.is_none_or(|check| check.test.accepts_name(state));
             let names = view.resolve_names(target).unwrap_or_default();
             let nodes = names.iter().zip(view.resolve(target).unwrap_or_default());
             let unmet = nodes.filter(|(name, _)| !accepts(&view.node_state(name)) && accepts("running"));
             unmet.map(|(_, id)| Awaited::Node(id)).collect()
         }
         Subject::Quorum => {
-            let needs_leader = |(field, matcher): &(ExpectField, Matcher)| {
-                let alone = Expect { fields: vec![(*field, matcher.clone())], ..expect.clone() };
-                matches!(field, ExpectField::Leader | ExpectField::Lag)
-                    && evaluate::holds(&alone, view).is_err()
+            let needs_leader = |check: &FieldCheck| {
+                matches!(check.field.value, FieldType::Leader(_) | FieldType::Number(Figure::QuorumLag))
+                    && !evaluate::evaluate(&condition.with_only(check.clone()), view).holds
             };
-            let is_awaited = view.quorum().leader.is_none() && expect.fields.iter().any(needs_leader);
+            let is_awaited = view.quorum().leader.is_none() && condition.checks.iter().any(needs_leader);
             Vec::from_iter(is_awaited.then_some(Awaited::Quorum))
         }
         _ => Vec::new(),
@@ -45,32 +48,31 @@ pub(super) fn awaited_by(expect: &Expect, view: &dyn View) -> Vec<Awaited> {
 }
 
 /// Returns `None` if the partition is as expected, and otherwise the state that its first unmet field needs, if any.
-fn of_partition(expect: &Expect, view: &dyn View, topic: &str, number: i32) -> Option<Option<Awaited>> {
+fn of_partition(condition: &Condition, view: &dyn View, topic: &str, number: i32) -> Option<Option<Awaited>> {
     let at = TopicPartition::new(topic, number);
     let Some(state) = view.partition(topic, number) else { return Some(None) };
-    let holds_in = |(field, matcher): &(ExpectField, Matcher), state: &PartitionState| {
-        evaluate::partition_field(*field, matcher, view, topic, number, state).is_ok_and(|(_, holds)| holds)
-    };
-    let unmet = expect.fields.iter().find(|field| !holds_in(field, &state))?;
+    let holds_in =
+        |check: &FieldCheck, state: &PartitionState| evaluate::would_hold(check, view, topic, number, state);
+    let unmet = condition.checks.iter().find(|field| !holds_in(field, &state))?;
 
     let absent: Vec<i32> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
     let leads = |id: &i32| holds_in(unmet, &PartitionState { leader: *id, ..state.clone() });
-    Some(match unmet.0 {
-        ExpectField::Isr | ExpectField::IsrSize => {
+    Some(match unmet.field.value {
+        FieldType::Nodes(NodeList::Isr) | FieldType::Number(Figure::Partition(PartitionFigure::IsrSize)) => {
             let with = |ids: &[i32]| PartitionState { isr: [&state.isr, ids].concat(), ..state.clone() };
             smallest_subset(&absent, |ids| holds_in(unmet, &with(ids))).map(|ids| Awaited::InSync(at, ids))
         }
         // A reassignment ends when its new replicas are in sync.
-        ExpectField::Replicas => {
-            let Matcher::Ordered(targets) = &unmet.1 else { return Some(None) };
+        FieldType::Nodes(NodeList::Replicas) => {
+            let Test::Nodes(_, _, targets) = &unmet.test else { return Some(None) };
             let wanted = targets.iter().flat_map(|target| view.resolve(target).unwrap_or_default());
             Some(Awaited::InSync(at, wanted.filter(|id| absent.contains(id)).collect()))
         }
-        ExpectField::Leader if state.leader < 0 || state.isr.iter().any(leads) => {
+        FieldType::Leader(_) if state.leader < 0 || state.isr.iter().any(leads) => {
             state.replicas.iter().any(leads).then_some(Awaited::Leader(at))
         }
-        ExpectField::Leader => Some(Awaited::InSync(at, absent.into_iter().filter(leads).collect())),
-        ExpectField::LogEnd | ExpectField::HighWatermark => {
+        FieldType::Leader(_) => Some(Awaited::InSync(at, absent.into_iter().filter(leads).collect())),
+        FieldType::Number(Figure::Partition(PartitionFigure::LogEnd | PartitionFigure::HighWatermark)) => {
             view.leader_log(topic, number).is_none().then_some(Awaited::Leader(at))
         }
         _ => None,

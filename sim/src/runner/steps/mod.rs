@@ -1,6 +1,6 @@
 //! Dispatches each verb, and implements those that act on processes.
 
-mod awaited;
+pub(super) mod awaited;
 pub mod chaos;
 pub mod command;
 pub mod evaluate;
@@ -55,6 +55,7 @@ impl ScenarioRunner {
         }
         let scheduled = self.schedule.len();
         let result = self.apply(env, step, report).await;
+        self.examine_invariants_after_step(env.probe());
 
         let faults = &mut self.observer.faults;
         if let Some(simulation) = env.simulator() {

@@ -62,6 +62,7 @@ pub(crate) fn scenario(
         expect::check_rate_windows(&steps, trees, &mut 0)?;
         totals::check(trees, &steps, limit)?;
     }
+    let invariants = super::invariants::invariants(root.field("invariants"), &mut names)?;
     let finally = end::finally(root, &clients, &mut names)?;
     program_expectations::check(root, &clients)?;
     let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
@@ -83,6 +84,7 @@ pub(crate) fn scenario(
         clients,
         schemas,
         steps,
+        invariants,
         finally,
         sometimes: sometimes(root.field("sometimes"))?,
         limit,

@@ -3,6 +3,7 @@
 //! Such a line is harmless, so the file still runs. But its author believes that the run tests something which it does
 //! not. What only a run can tell, such as a cut that drops no packet, is the runner's to report.
 
+mod conditions;
 mod settings;
 mod steps;
 

@@ -48,6 +48,7 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
         }
     }
 
+    super::conditions::check(root, scenario, &steps, warnings);
     check_variants(items(root, "steps"), warnings);
     check_forbidden_violations(root, scenario, warnings);
 }
@@ -109,17 +110,24 @@ fn check_forbidden_violations(root: &Tree, scenario: &Scenario, warnings: &mut W
     let Some(violations) = root.field("finally").and_then(|finally| finally.field("violations")) else {
         return;
     };
-    let has_mirror = scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Mirror(_)));
-
     for tree in items(violations, "lacks") {
-        let Some(checker) = tree.field("name").unwrap_or(tree).text().and_then(Checker::named) else {
-            continue;
-        };
-        let missing = match checker.concern() {
-            Concern::Program if scenario.programs().next().is_none() => "programs",
-            Concern::Mirror if !has_mirror => "mirrors",
-            _ => continue,
-        };
-        warnings.add(tree, checker.name(), format_args!("it checks {missing}, and the scenario has none"));
+        if let Some(checker) = tree.field("name").unwrap_or(tree).text().and_then(Checker::named) {
+            check_checker_applies(checker, tree, scenario, warnings);
+        }
     }
+}
+
+pub(super) fn check_checker_applies(
+    checker: Checker,
+    place: &Tree,
+    scenario: &Scenario,
+    warnings: &mut Warnings<'_>,
+) {
+    let has_mirror = scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Mirror(_)));
+    let missing = match checker.concern() {
+        Concern::Program if scenario.programs().next().is_none() => "programs",
+        Concern::Mirror if !has_mirror => "mirrors",
+        _ => return,
+    };
+    warnings.add(place, checker.name(), format_args!("it checks {missing}, and the scenario has none"));
 }

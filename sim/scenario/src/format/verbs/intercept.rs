@@ -164,7 +164,7 @@ const ACTION_OBJECT: Object = Object {
 };
 
 /// Parses a reference to an intercept of an earlier step.
-pub(super) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
+pub(crate) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
     let name = read::string(tree)?;
     if names.intercepts.contains(&name) {
         return Ok(name);

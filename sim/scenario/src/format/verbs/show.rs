@@ -3,9 +3,9 @@
 //! A run only notes the moment. The page reads the other keys from the text of the scenario in the film.
 
 use super::VerbSpec;
-use super::expect::check_checker_name;
 use crate::Verb;
 use crate::diagnostic::Diagnostic;
+use crate::format::condition::check_checker_name;
 use crate::format::value_sets::CHECKERS;
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};

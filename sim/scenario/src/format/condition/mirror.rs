@@ -8,9 +8,6 @@ use crate::syntax::nearest::suggestion;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 
-/// The keys that narrow the subject.
-pub(super) const FILTERS: [&str; 2] = ["topic", "group"];
-
 /// The topics that mirrors copy from one cluster to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MirrorSubject {

@@ -1,7 +1,5 @@
 //! Mirrors in a run: their figures, and their checks at the end.
 
-mod expectation;
-
 use reports::MirrorReport;
 use scenario::ClientKind;
 use wire::sans_io::Nanos;
@@ -11,7 +9,6 @@ use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::finish::{control, resume_if_paused};
 use super::{RunFailure, ScenarioRunner};
 use crate::observer::mirror_routes;
-pub(super) use expectation::holds;
 
 /// The first wait for mirrors to catch up at the end of a run. Each further one is twice as long, since every check reads
 /// the logs.

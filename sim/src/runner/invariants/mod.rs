@@ -1,0 +1,190 @@
+//! Watches the invariants that a scenario or a caller of the library states.
+//!
+//! They are examined after each step of the world and of the scenario. This never stops the world at another moment,
+//! so a run has the same digest with and without them. A broken invariant becomes a finding, and the run goes on.
+
+mod closure;
+mod stated;
+
+use reports::{InvariantKind, InvariantOutcome, InvariantReport};
+use scenario::condition::Input;
+use world::World;
+
+use super::ScenarioRunner;
+use super::environment::{ClusterProbe, ConditionInputs, Environment};
+use super::steps::evaluate::inputs_of;
+pub use closure::CustomInvariant;
+use closure::WatchedClosure;
+use stated::{Look, WatchedInvariant};
+
+#[derive(Clone, Default)]
+pub(super) struct Invariants {
+    stated: Vec<WatchedInvariant>,
+    closures: Vec<WatchedClosure>,
+    /// True from time 0 until the run has ended, if there is any invariant.
+    is_active: bool,
+}
+
+impl Invariants {
+    pub fn add_closures(&mut self, closures: &[CustomInvariant]) {
+        self.closures.extend(closures.iter().cloned().map(WatchedClosure::new));
+    }
+}
+
+impl ScenarioRunner {
+    /// Begins to watch, at time 0.
+    pub(super) fn begin_invariants<E: Environment>(&mut self, env: &mut E) {
+        let stated = &self.scenario.invariants;
+        if stated.is_empty() && self.invariants.closures.is_empty() {
+            return;
+        }
+
+        if stated.iter().any(|invariant| invariant.condition.depends_on(Input::Events)) {
+            self.observer.changes.new_events = Some(Box::default());
+        }
+        self.invariants.stated =
+            stated.iter().map(|invariant| WatchedInvariant::new(invariant, self)).collect();
+        self.invariants.is_active = true;
+        self.observer.changes.add_reader();
+
+        env.refresh(self, &ConditionInputs::metadata());
+        self.examine_invariants(env.probe());
+    }
+
+    /// Dispatches the world's pending events, and examines the invariants. Returns true if there was an event.
+    #[inline(always)]
+    pub(crate) fn observe(&mut self, world: &mut World) -> bool {
+        if self.invariants.is_active { self.observe_and_examine(world) } else { self.observer.observe(world) }
+    }
+
+    #[inline(never)]
+    fn observe_and_examine(&mut self, world: &mut World) -> bool {
+        // The observer still has the state that has lasted since the previous step.
+        let now = world.now().0;
+        if self.invariants.stated.iter().any(|invariant| invariant.is_behind(now)) {
+            self.for_each_invariant(
+                |invariant| invariant.is_behind(now),
+                |invariant, runner| invariant.catch_up(runner, world),
+            );
+        }
+
+        let had_events = self.observer.observe(world);
+        self.examine_invariants(world);
+        had_events
+    }
+
+    /// Evaluates the invariants whose inputs have changed.
+    pub fn examine_invariants(&mut self, probe: &impl ClusterProbe) {
+        if !self.invariants.is_active {
+            return;
+        }
+
+        let now = probe.now().0;
+        if self.invariants.stated.iter().any(|invariant| invariant.is_stale(self, now)) {
+            let mut stated = std::mem::take(&mut self.invariants.stated);
+            for invariant in &mut stated {
+                if invariant.is_stale(self, now) {
+                    self.in_cluster(invariant.cluster, |runner| {
+                        invariant.examine(runner, probe, Look::Ordinary)
+                    });
+                }
+            }
+            self.invariants.stated = stated;
+        }
+        if let Some(events) = &mut self.observer.changes.new_events {
+            events.clear();
+        }
+
+        if !self.invariants.closures.is_empty() {
+            let mut closures = std::mem::take(&mut self.invariants.closures);
+            self.in_cluster(scenario::ClusterId::FIRST, |runner| {
+                closures.iter_mut().for_each(|closure| closure.examine(runner, probe));
+            });
+            self.invariants.closures = closures;
+        }
+    }
+
+    /// A step can change a process or an alias, and the next one undo that in the same instant.
+    pub(super) fn examine_invariants_after_step(&mut self, probe: &impl ClusterProbe) {
+        self.observer.changes.mark(Input::Cluster);
+        self.examine_invariants(probe);
+    }
+
+    /// Ends the invariants that the closing of the run would break, such as one on a rate or on the members of a group.
+    pub(super) fn end_invariants_on_states(&mut self, probe: &impl ClusterProbe) {
+        self.examine_invariants(probe);
+        self.for_each_invariant(
+            |it| !it.outlasts_steps(),
+            |it, runner| it.examine(runner, probe, Look::Last),
+        );
+        self.invariants.closures.iter_mut().for_each(WatchedClosure::end);
+    }
+
+    /// Ends all invariants, once the ledgers are closed.
+    pub(super) fn end_invariants(&mut self, probe: &impl ClusterProbe) {
+        if std::mem::take(&mut self.invariants.is_active) {
+            self.observer.changes.mark(Input::Cluster);
+            self.for_each_invariant(|_| true, |it, runner| it.examine(runner, probe, Look::Last));
+            self.observer.changes.remove_reader();
+        }
+    }
+
+    /// Calls `action` for some of the invariants that are still watched, while the cluster of each is selected.
+    fn for_each_invariant(
+        &mut self,
+        selects: impl Fn(&WatchedInvariant) -> bool,
+        mut action: impl FnMut(&mut WatchedInvariant, &mut ScenarioRunner),
+    ) {
+        let mut stated = std::mem::take(&mut self.invariants.stated);
+        for invariant in stated.iter_mut().filter(|invariant| invariant.is_watched() && selects(invariant)) {
+            self.in_cluster(invariant.cluster, |runner| action(invariant, runner));
+        }
+        self.invariants.stated = stated;
+    }
+
+    /// Adds to the inputs of a wait what the invariants need, for an environment that polls its nodes.
+    pub fn with_inputs_of_invariants(&self, inputs: &ConditionInputs) -> ConditionInputs {
+        let watched = self.invariants.stated.iter().filter(|invariant| invariant.is_watched());
+        let of_closures = (!self.invariants.closures.is_empty())
+            .then(|| ConditionInputs { quorum: true, ..ConditionInputs::consumption(&self.scenario) });
+
+        let mut all = inputs.clone();
+        for more in watched.map(|invariant| inputs_of(invariant.condition())).chain(of_closures) {
+            all.metadata |= more.metadata;
+            all.offsets |= more.offsets;
+            all.quorum |= more.quorum;
+            all.groups.extend(more.groups);
+        }
+        all.groups.sort();
+        all.groups.dedup();
+        all
+    }
+
+    pub(super) fn invariant_reports(&self) -> Vec<InvariantReport> {
+        let stated = self.invariants.stated.iter().map(|invariant| invariant.report(&self.observer));
+        stated.chain(self.invariants.closures.iter().map(WatchedClosure::report)).collect()
+    }
+
+    /// Describes the first invariant that has checked nothing.
+    pub(super) fn unmeasured_invariant(&self) -> Option<String> {
+        self.invariant_reports().into_iter().find_map(|report| match report.outcome {
+            InvariantOutcome::NeverMeasured { reason } if report.kind != InvariantKind::Sometimes => {
+                Some(format!(
+                    "the invariant \"{}\" on line {} had nothing to measure: {reason}",
+                    report.name, report.line
+                ))
+            }
+            _ => None,
+        })
+    }
+
+    /// Says which invariants a short breach could have escaped.
+    pub(super) fn polling_warning(&self, probe: &impl ClusterProbe) -> Option<String> {
+        let mut conditions = self.invariants.stated.iter().map(WatchedInvariant::condition);
+        let is_polled = conditions.any(|it| inputs_of(it).metadata && !it.depends_on(Input::Events));
+        (is_polled && probe.world().is_none()).then(|| {
+            "real nodes are polled, so an invariant on their state can miss a breach between two polls"
+                .to_owned()
+        })
+    }
+}

@@ -1,0 +1,342 @@
+//! Follows one invariant of a scenario file through a run. Times are in nanoseconds.
+//!
+//! A **breach** is a time in which one member, such as a partition, does not do as the invariant says. It begins and
+//! ends with a measurement. A time without one does not end it, or else this would pass with a grace of 30 s:
+//!
+//! 1. A group is too far behind for 20 s.
+//! 2. Its coordinator is down for 10 s.
+//! 3. The group is still too far behind, for another 20 s.
+
+use std::collections::BTreeMap;
+
+use reports::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side};
+use scenario::condition::{EventSource, FigureUnit, Input, Test};
+use scenario::{ClusterId, Condition, Invariant, Subject};
+use wire::TopicPartition;
+use world::SimTime;
+
+use crate::observer::Observer;
+use crate::runner::ScenarioRunner;
+use crate::runner::environment::ClusterProbe;
+use crate::runner::environment::simulated::POLL_INTERVAL;
+use crate::runner::steps::awaited::awaited_by;
+use crate::runner::steps::evaluate::{Member, Purpose, Truth, View, Watch};
+
+#[derive(Clone)]
+pub(super) struct WatchedInvariant {
+    stated: Invariant,
+    pub cluster: ClusterId,
+    watch: Watch,
+    outcome: InvariantOutcome,
+    is_watched: bool,
+    /// The start of each open breach.
+    breaches: BTreeMap<Member, u64>,
+    longest_breach: u64,
+    /// The earliest end of a grace, among the members that are in breach now.
+    deadline: Option<(u64, Member)>,
+    /// The next end of a window that has to be measured, even if the world takes no step then.
+    next_window: Option<u64>,
+    /// The start of the current time without a measurement.
+    gap_since: Option<u64>,
+    unmeasured: u64,
+    unmeasured_reason: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Look {
+    Ordinary,
+    /// The invariant is not watched afterwards.
+    Last,
+}
+
+impl WatchedInvariant {
+    pub fn new(stated: &Invariant, runner: &ScenarioRunner) -> WatchedInvariant {
+        let (cluster, condition) = runner.localize(&stated.condition);
+        WatchedInvariant {
+            stated: stated.clone(),
+            cluster,
+            next_window: condition.depends_on(Input::Time).then_some(next_tick(runner.observer.origin.0)),
+            watch: Watch::new(condition, Purpose::Invariant),
+            outcome: InvariantOutcome::NeverMeasured { reason: String::new() },
+            is_watched: true,
+            breaches: BTreeMap::new(),
+            longest_breach: 0,
+            deadline: None,
+            gap_since: None,
+            unmeasured: 0,
+            unmeasured_reason: None,
+        }
+    }
+
+    pub fn condition(&self) -> &Condition {
+        &self.watch.condition
+    }
+
+    pub fn is_watched(&self) -> bool {
+        self.is_watched
+    }
+
+    /// Returns true if it is only about events and counts, to which the last phase can add. The events of groups are
+    /// left out, since that phase makes all members leave.
+    pub fn outlasts_steps(&self) -> bool {
+        let is_of_group = |(atom, _): &(&Test, bool)| matches!(atom, Test::Event(kind, _) if kind.source == EventSource::GroupCoordinator);
+        let condition = self.condition();
+        condition.checks.iter().all(|check| check.field.only_grows)
+            && !condition.atoms().iter().any(is_of_group)
+    }
+
+    #[inline]
+    pub fn is_stale(&self, runner: &ScenarioRunner, now: u64) -> bool {
+        self.is_watched && self.watch.is_stale(runner, now)
+    }
+
+    /// Returns true if a window or a grace has ended since the previous step of the world.
+    #[inline]
+    pub fn is_behind(&self, now: u64) -> bool {
+        let has_expired = self.deadline.as_ref().is_some_and(|(at, _)| *at < now);
+        self.is_watched && (has_expired || self.next_window.is_some_and(|at| at < now))
+    }
+
+    /// Judges the time since the previous step of the world, in which only the clock has changed.
+    pub fn catch_up(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe) {
+        let now = probe.now().0;
+        while let Some(at) = self.next_window.filter(|at| *at < now) {
+            self.break_if_expired(runner, probe, at);
+            if !self.is_watched {
+                return;
+            }
+            self.next_window = Some(next_tick(at));
+            if self.watch.measure_at(&probe.view(runner), at) {
+                self.judge(runner, probe, at);
+            }
+        }
+        self.break_if_expired(runner, probe, now);
+    }
+
+    pub fn examine(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, look: Look) {
+        let now = probe.now().0;
+        self.next_window = self.next_window.map(|_| next_tick(now));
+        if self.watch.refresh(runner, probe, look == Look::Last) {
+            self.judge(runner, probe, now);
+        }
+        self.break_if_expired(runner, probe, now);
+
+        if look == Look::Last && self.is_watched {
+            if matches!(self.outcome, InvariantOutcome::NeverMeasured { .. }) {
+                let reason = self.why_unmeasured(&probe.view(runner), now);
+                self.outcome = InvariantOutcome::NeverMeasured { reason };
+            }
+            self.end(now);
+        }
+    }
+
+    /// Returns the result of the condition that the invariant looks for: a breach, or what `sometimes` has to reach.
+    fn sought(&self) -> Truth {
+        if self.stated.kind == InvariantKind::Always { Truth::Fails } else { Truth::Holds }
+    }
+
+    fn has_member_with(&self, wanted: Truth) -> bool {
+        self.watch.members().iter().any(|(_, truth)| *truth == wanted)
+    }
+
+    /// Takes in new results of the members.
+    fn judge(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, now: u64) {
+        let is_sometimes = self.stated.kind == InvariantKind::Sometimes;
+        if matches!(self.outcome, InvariantOutcome::NeverMeasured { .. }) {
+            if !self.has_member_with(Truth::Holds) && !self.has_member_with(Truth::Fails) {
+                return;
+            }
+            self.outcome = if is_sometimes { InvariantOutcome::NotReached } else { InvariantOutcome::Held };
+        }
+
+        if !self.has_member_with(Truth::Unmeasured) {
+            self.close_gap(now);
+        } else if self.gap_since.is_none() {
+            self.gap_since = Some(now);
+            if self.unmeasured == 0 {
+                self.unmeasured_reason = Some(self.why_unmeasured(&probe.view(runner), now));
+            }
+        }
+
+        if is_sometimes {
+            if self.has_member_with(Truth::Holds) {
+                self.outcome =
+                    InvariantOutcome::Reached { at_seconds: runner.observer.seconds(SimTime(now)) };
+                self.end(now);
+            }
+            return;
+        }
+
+        self.update_breaches(now);
+        // The grace may be none, or have ended while nothing was measured.
+        let has_no_grace = self.grace() == 0;
+        if let Some((_, member)) = self.deadline.take_if(|(at, _)| has_no_grace || *at < now) {
+            self.report_broken(runner, probe, &member, now);
+        }
+    }
+
+    fn grace(&self) -> u64 {
+        self.stated.grace.map_or(0, |grace| grace.0)
+    }
+
+    fn update_breaches(&mut self, now: u64) {
+        let sought = self.sought();
+        let grace = self.grace();
+        let mut ended = std::mem::take(&mut self.breaches);
+        // A breach counts up to the last moment at which it was seen.
+        if let Some((_, member)) = self.deadline.take() {
+            self.longest_breach = self.longest_breach.max(now - ended[&member]);
+        }
+
+        for (member, truth) in self.watch.members() {
+            if *truth == sought {
+                let since = ended.remove(member).unwrap_or(now);
+                self.breaches.insert(member.clone(), since);
+                let deadline = since.saturating_add(grace);
+                if self.deadline.as_ref().is_none_or(|(earliest, _)| deadline < *earliest) {
+                    self.deadline = Some((deadline, member.clone()));
+                }
+            } else if *truth == Truth::Unmeasured {
+                self.breaches.extend(ended.remove_entry(member));
+            }
+        }
+    }
+
+    fn break_if_expired(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, now: u64) {
+        if let Some((at, member)) = self.deadline.take_if(|(at, _)| *at < now) {
+            self.report_broken(runner, probe, &member, at);
+        }
+    }
+
+    #[cold]
+    fn report_broken(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        probe: &impl ClusterProbe,
+        member: &Member,
+        at: u64,
+    ) {
+        assert!(self.is_watched, "an invariant breaks once");
+        let since = self.breaches[member];
+        self.longest_breach = self.longest_breach.max(at - since);
+
+        let (truth, mut found) = self.describe(&probe.view(runner), member, at);
+        // The grace has ended between two steps of the world, and the second has changed the node.
+        if truth != self.sought() {
+            found = format!("{found} only at {:.3} s", runner.observer.seconds(probe.now()));
+        }
+        let awaited = awaited_by(&self.wanted_of(member), &probe.view(runner));
+        let causes = runner.causes_of(probe, &awaited);
+
+        let since_seconds = runner.observer.seconds(SimTime(since));
+        let text = match self.stated.grace {
+            Some(grace) => format!(
+                "Found {found}. It has been broken since {since_seconds:.3} s, for longer than its grace of {grace}."
+            ),
+            None => format!("Found {found}."),
+        };
+        let partition = match member {
+            Member::Partition((topic, index)) => Some(TopicPartition::new(topic.as_str(), *index)),
+            _ => None,
+        };
+        runner.observer.report_broken_invariant(SimTime(at), &self.stated.name, partition, text);
+
+        let at_seconds = runner.observer.seconds(SimTime(at));
+        self.outcome = InvariantOutcome::Broken { at_seconds, since_seconds, found, causes };
+        self.end(at);
+    }
+
+    /// Returns the expectation that a member in breach does not meet.
+    fn wanted_of(&self, member: &Member) -> Condition {
+        let mut wanted = self.condition().clone();
+        if let Member::Partition((topic, index)) = member {
+            wanted.subject = Subject::Partition(topic.clone(), *index);
+        }
+        if self.stated.kind == InvariantKind::Never {
+            wanted.checks.iter_mut().for_each(|check| check.test = Test::Not(Box::new(check.test.clone())));
+        }
+        wanted
+    }
+
+    fn describe(&mut self, view: &dyn View, member: &Member, now: u64) -> (Truth, String) {
+        let (truth, text) = self.watch.describe_member(view, member, now);
+        match member {
+            Member::Partition((topic, index)) => (truth, format!("{topic}-{index}: {text}")),
+            _ => (truth, text),
+        }
+    }
+
+    fn why_unmeasured(&mut self, view: &dyn View, now: u64) -> String {
+        let unmeasured = self.watch.members().iter().find(|(_, truth)| *truth == Truth::Unmeasured);
+        let (member, _) = unmeasured.expect("the caller has seen a member without a measurement").clone();
+        self.describe(view, &member, now).1
+    }
+
+    fn close_gap(&mut self, now: u64) {
+        self.unmeasured += self.gap_since.take().map_or(0, |since| now.saturating_sub(since));
+    }
+
+    fn end(&mut self, now: u64) {
+        if let Some((_, member)) = self.deadline.take() {
+            self.longest_breach = self.longest_breach.max(now - self.breaches[&member]);
+        }
+        self.close_gap(now);
+        self.is_watched = false;
+    }
+
+    pub fn report(&self, observer: &Observer) -> InvariantReport {
+        let seconds = |nanos: u64| nanos as f64 / 1e9;
+        InvariantReport {
+            name: self.stated.name.clone(),
+            kind: self.stated.kind,
+            condition: self.stated.condition.to_string(),
+            line: self.stated.line,
+            outcome: self.outcome.clone(),
+            closest: self.closest(observer),
+            grace_seconds: self.stated.grace.map(|grace| seconds(grace.0)),
+            longest_breach_seconds: seconds(self.longest_breach),
+            unmeasured_seconds: seconds(self.unmeasured),
+            unmeasured_reason: self.unmeasured_reason.clone().filter(|_| self.unmeasured > 0),
+        }
+    }
+
+    /// Returns, for each bound, the measurement that came closest to crossing it.
+    fn closest(&self, observer: &Observer) -> Vec<Extreme> {
+        let mut extremes = Vec::new();
+        for check in &self.condition().checks {
+            for (atom, is_negated) in check.test.atoms() {
+                let Test::Number(figure, bounds) = atom else { continue };
+                let Some(range) = self.watch.range_of(figure) else { continue };
+
+                // Values inside the bounds approach the lower one from above, and values outside from below.
+                let stays_inside = is_negated != (self.stated.kind == InvariantKind::Always);
+                let mut sides = [(Side::Lowest, range.lowest), (Side::Highest, range.highest)];
+                if !stays_inside {
+                    sides.reverse();
+                }
+                let can_cross = [bounds.low.is_some_and(|low| low > 0.0), bounds.high.is_some()];
+
+                let label = check.field.to_string()
+                    + &figure.qualifier().map_or(String::new(), |it| format!(" {it}"));
+                let unit = match figure.unit() {
+                    FigureUnit::Count => "",
+                    FigureUnit::PerSecond => "/s",
+                    FigureUnit::Milliseconds => " ms",
+                };
+                for ((side, (value, at)), can_cross) in sides.into_iter().zip(can_cross) {
+                    let at_seconds = observer.seconds(SimTime(at));
+                    let extreme =
+                        Extreme { label: label.clone(), side, value, unit: unit.to_owned(), at_seconds };
+                    if can_cross && !extremes.contains(&extreme) {
+                        extremes.push(extreme);
+                    }
+                }
+            }
+        }
+        extremes
+    }
+}
+
+fn next_tick(after: u64) -> u64 {
+    (after / POLL_INTERVAL + 1) * POLL_INTERVAL
+}

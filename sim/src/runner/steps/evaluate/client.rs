@@ -1,0 +1,182 @@
+//! Measures a client.
+
+use scenario::condition::{Bounds, ClientFigure, Figure, Quantile, RateOf, Test};
+use scenario::{Client, ClientKind, Duration, Subject, Target};
+use world::SimTime;
+
+use super::Evaluator;
+use crate::observer::stats::{ClientStats, LastError};
+
+impl<'a> Evaluator<'a> {
+    /// Returns the statistics of a client that has been started. One that has never run has had no trouble, which says
+    /// nothing unless the condition also asks that it has done nothing.
+    fn stats(&mut self) -> Option<&'a ClientStats> {
+        let name = self.name();
+        let stats = self.runner.observer.stats(name).filter(|stats| {
+            stats.started
+                || stats.last_error.is_some()
+                || !self.is_invariant && (self.is_starting() || self.asks_for_no_progress())
+        });
+        stats.or_else(|| self.missing(|| format!("{name} has not started")))
+    }
+
+    fn is_starting(&self) -> bool {
+        let processes = self.view.resolve_names(&Target::Name(self.name().to_owned())).unwrap_or_default();
+        processes.iter().any(|process| self.view.node_state(process) != "down")
+    }
+
+    fn asks_for_no_progress(&self) -> bool {
+        self.condition.checks.iter().any(|check| match &check.test {
+            Test::Number(Figure::Client(figure), bounds) => figure.is_progress() && bounds.high == Some(0.0),
+            Test::Number(Figure::Rate(..), bounds) => bounds.high == Some(0.0),
+            _ => false,
+        })
+    }
+
+    pub(super) fn client_figure(&mut self, figure: ClientFigure) -> Option<f64> {
+        let stats = self.stats()?;
+        let scan = self.memo.scan.as_ref();
+        let count = match figure {
+            ClientFigure::Sent => stats.sent,
+            ClientFigure::Acked => stats.acked,
+            ClientFigure::Failed => stats.failed,
+            ClientFigure::Indefinite => stats.indefinite,
+            ClientFigure::Received => stats.received,
+            ClientFigure::Processed => stats.processed,
+            ClientFigure::Committed => stats.committed,
+            ClientFigure::Aborted => stats.aborted,
+            ClientFigure::Lost => scan.map_or(stats.lost, |scan| scan.lost),
+            ClientFigure::Duplicated => scan.map_or(stats.duplicated, |scan| scan.duplicated),
+            ClientFigure::Starts => self.runner.observer.program_starts(self.name()).count() as u64,
+        };
+        self.counted(count as f64)
+    }
+
+    pub(super) fn last_error(&mut self) -> Option<&'static str> {
+        let name = self.stats()?.last_error.map_or("none", LastError::name);
+        self.note(|| format!("last error {name}"));
+        Some(name)
+    }
+
+    /// The description quotes the last line of the output.
+    pub(super) fn has_printed(&mut self, text: &str) -> Option<bool> {
+        let name = self.name();
+        // A background command has no statistics.
+        if self.view.client(name).is_some() {
+            self.stats()?;
+        }
+        let output =
+            self.view.printed(name).or_else(|| self.missing(|| format!("{name} has not started")))?;
+
+        let last_line = output.lines().next_back();
+        self.note(|| {
+            last_line.map_or("nothing was printed".to_owned(), |line| format!("printed \"{line}\""))
+        });
+        Some(output.contains(text))
+    }
+
+    pub(super) fn rate(&mut self, of: RateOf, over: Duration) -> Option<f64> {
+        let field = self.field;
+        let stats = self.stats()?;
+
+        let (earliest, what) = match self.is_invariant {
+            true => (stats.first_started_at.unwrap_or(self.now), "the client's start"),
+            false => (self.runner.changed_at().0, "the last step that changed something"),
+        };
+        let passed = Duration(self.now.saturating_sub(earliest));
+        if passed.0 < over.0 {
+            return self.missing(|| format!("no {field} over {over} yet: {what} was {passed} ago"));
+        }
+
+        let rate = stats.rate(of, self.now, over.0).or_else(|| self.forgotten(over))?;
+        self.note(|| format!("{field} {rate:.1}/s over {over}"));
+        Some(rate)
+    }
+
+    /// Returns a quantile in milliseconds.
+    ///
+    /// A message that has already waited longer than the upper bound will exceed it, so it ranks above the
+    /// acknowledged ones. A younger one may yet fall on either side, and does not count.
+    pub(super) fn latency(
+        &mut self,
+        quantile: Quantile,
+        over: Option<Duration>,
+        bounds: Bounds,
+    ) -> Option<f64> {
+        let stats = self.stats()?;
+        let now = self.now;
+        let waiting = self.runner.observer.clients.waiting(self.name());
+        let overdue: u64 = bounds.high.map_or(0, |ms| {
+            let created_before = now.saturating_sub((ms * 1e6) as u64);
+            waiting.clone().map(|messages| messages.count_before(created_before)).sum()
+        });
+
+        let acked = &mut self.memo.latencies[quantile as usize];
+        if !acked.update(&stats.latencies, over.map(|over| now.saturating_sub(over.0))) {
+            return self.forgotten(over.expect("the histogram has the whole run"));
+        }
+        let total = acked.total() + overdue;
+        if total == 0 {
+            return self.missing(|| "latency unknown, because there is no acknowledgement".to_owned());
+        }
+
+        let rank = ((total as f64 * quantile.fraction()).ceil() as u64).clamp(1, total);
+        let ms = if rank <= acked.total() {
+            f64::from(acked.at_rank(rank)) / 1e3
+        } else {
+            let older = (total - rank) as usize;
+            let mut times: Vec<u64> =
+                waiting.flat_map(|messages| messages.creation_times().take(older + 1)).collect();
+            (now - *times.select_nth_unstable(older).1) as f64 / 1e6
+        };
+
+        self.note(|| match overdue {
+            0 => format!("latency {} {ms:.1} ms", quantile.key()),
+            _ => format!(
+                "latency {} {ms:.1} ms, with {overdue} still waiting beyond the bound",
+                quantile.key()
+            ),
+        });
+        Some(ms)
+    }
+
+    /// A run keeps the windows that its file names. A step that is added later can ask for more.
+    fn forgotten<T>(&mut self, over: Duration) -> Option<T> {
+        self.missing(|| format!("the messages of the last {over} are no longer kept: use a shorter window"))
+    }
+
+    /// Returns the longest outage of a client or a group, in milliseconds.
+    pub(super) fn longest_outage(&mut self) -> Option<f64> {
+        if self.memo.outage_owners.is_none() {
+            self.memo.outage_owners = Some(self.outage_owners()?);
+        }
+        let (processes, group) = self.memo.outage_owners.as_ref()?;
+
+        let seconds = self.runner.observer.outages.longest(SimTime(self.now), |process, its_group| {
+            processes.iter().any(|name| name == process) || (group.is_some() && group.as_deref() == its_group)
+        });
+        self.note(|| format!("longest outage {seconds:.3}s"));
+        Some((seconds * 1e3).round())
+    }
+
+    fn outage_owners(&mut self) -> Option<(Vec<String>, Option<String>)> {
+        let scenario = &self.runner.scenario;
+        let name = self.name();
+        if matches!(self.condition.subject, Subject::Group(_)) {
+            self.check_own_members()?;
+            return Some((Vec::new(), Some(scenario.cluster.qualify(name))));
+        }
+
+        self.stats()?;
+        let is_named =
+            |client: &&Client| client.name == name || client.processes().iter().any(|it| it == name);
+        let client = scenario.clients.iter().find(is_named).expect("only a client has statistics");
+        let group = match &client.kind {
+            ClientKind::Consumer { group, topics, .. } => group.as_ref().filter(|_| !topics.is_empty()),
+            ClientKind::Transactional { group, .. } => Some(group),
+            _ => None,
+        };
+        let processes = if client.name == name { client.processes() } else { vec![name.to_owned()] };
+        Some((processes, group.map(|group| scenario.cluster.qualify(group))))
+    }
+}
