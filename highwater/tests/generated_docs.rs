@@ -153,9 +153,9 @@ fn the_list_of_checkers_is_current() {
     let entry = Regex::new(r#"((?: +///.*\n)+) +\w+ = "(.+)","#).expect("the regex is valid");
     assert_eq!(entry.find_iter(&code).count(), Checker::ALL.len(), "every checker has a doc comment");
     let mut body =
-        "A checker watches a run for one kind of problem, and reports it as a violation. Use this page to \
+        "Each built-in invariant has a checker, which reports its violations. Use this page to \
          look up a name from a report, or to choose the names for \
-         [`finally.violations`](format.md#the-end). [Checkers and guarantees](checkers.md) explains which \
+         [`finally.violations`](format.md#the-end). [Built-in invariants and guarantees](checkers.md) explains which \
          violations fail a run.\n\n\
          ## In a run\n\n\
          A description with \"must\" is the rule that the checker enforces. Any other description is the \
@@ -176,5 +176,5 @@ fn the_list_of_checkers_is_current() {
     for (name, meaning) in HISTORY_ANOMALIES {
         body += &format!("| `{name}` | {meaning} |\n");
     }
-    assert_current("docs/checker-names.md", "All checkers", source, &body);
+    assert_current("docs/checker-names.md", "All built-in invariants", source, &body);
 }

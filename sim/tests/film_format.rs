@@ -9,8 +9,13 @@ use serde_json::Value;
 use sim::runner::{self, RunOptions};
 
 /// Together, the films of these labs have every key that the page reads.
-const LABS: [&str; 4] =
-    ["consumer-group-of-two", "transaction-torn", "unclean-election", "../single-faults/data-centre-cut"];
+const LABS: [&str; 5] = [
+    "stop-broker-1",
+    "consumer-group-of-two",
+    "transaction-torn",
+    "unclean-election",
+    "../single-faults/data-centre-cut",
+];
 
 fn film_of(lab: &str) -> Value {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));

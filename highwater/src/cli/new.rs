@@ -143,6 +143,12 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     "billing": {{ "consumer": {{ "topics": ["orders"], "group": "billing", "config": {{ "auto.offset.reset": "earliest" }} }} }}
   }},
 
+  // "always" must hold at every moment. A sweep fails if no run reaches "sometimes".
+  "invariants": [
+    {{ "name": "enough copies", "always": {{ "topic": "orders", "isr_size": {{ "at_least": {in_sync} }} }} }},
+    {{ "name": "a replica drops out", "sometimes": {{ "topic": "orders", "isr_size": {in_sync} }} }}
+  ],
+
   "steps": [
     {{ "wait": "5s" }},
     {{ "{inject}": {{ "leader_of": "orders-0" }}, "as": "victim" }},
@@ -154,7 +160,7 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     {{ "expect": {{ "group": "billing", "lag": 0 }}, "within": "15m" }}
   ],
 
-  // No checker may find anything: no message lost, none out of order.
+  // No built-in invariant may break, even if Kafka allows it: no message lost, none out of order.
   "finally": {{ "violations": [] }}
 }}
 "#
