@@ -25,6 +25,8 @@
 //! # Ok::<(), highwater::Error>(())
 //! ```
 //!
+//! [`Scenario::invariant`] checks a closure at every moment of a run.
+//!
 //! Your own async code can be a client of the simulated cluster: see [`function`].
 //!
 //! # Stability
@@ -53,6 +55,7 @@ mod source;
 mod sweep;
 #[cfg(feature = "test-cluster")]
 mod test_cluster;
+mod view;
 
 pub use builder::ScenarioBuilder;
 pub use error::{Diagnostic, Error, ErrorKind};
@@ -63,3 +66,4 @@ pub use serde_json::{Value, json};
 pub use sweep::Sweep;
 #[cfg(feature = "test-cluster")]
 pub use test_cluster::{ClusterError, ClusterErrorKind, ClusterReport, TestCluster, TestClusterBuilder};
+pub use view::{ClusterView, GroupView, PartitionView};

@@ -29,7 +29,7 @@ pub enum Verdict {
     Pass,
     /// An expectation did not hold. Exit code 1.
     Expectation,
-    /// A checker found a violation that the scenario does not allow. Exit code 3.
+    /// An invariant is broken, built-in or your own, and the scenario does not allow that. Exit code 3.
     Violation,
     /// The cluster did not recover, or the run exceeded its time limit. Exit code 4.
     Liveness,
@@ -43,9 +43,10 @@ pub enum Verdict {
 pub struct Violation {
     /// The name of the checker, such as `lost-write`. `docs/checkers.md` lists them.
     pub name: String,
-    /// The affected partition or client, or the quorum.
+    /// The affected partition or client, or the quorum. If `name` is `invariant`, the name of your broken invariant.
     pub subject: String,
-    /// True if Kafka guarantees that this cannot happen with the settings and faults of the run.
+    /// True if Kafka guarantees that this cannot happen with the settings and faults of the run. It is also true for
+    /// an invariant of your own.
     pub guaranteed: bool,
     /// The number of occurrences on this subject.
     pub count: u64,
@@ -53,7 +54,7 @@ pub struct Violation {
     pub explanation: String,
 }
 
-/// The message counts of one client at the end of a run.
+/// The message counts of one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClientStats {
@@ -149,8 +150,8 @@ impl Report {
         Duration::from_secs_f64(self.0.virtual_seconds.max(0.0))
     }
 
-    /// Returns the shell command that repeats the run. A scenario with a [function](crate::function) has none, and
-    /// gets the Rust expression instead.
+    /// Returns the shell command that repeats the run. A scenario with a [function](crate::function) or with the
+    /// closure of an invariant has none, and gets the Rust expression instead.
     pub fn command(&self) -> &str {
         &self.0.reproduce
     }

@@ -1,6 +1,6 @@
 //! A loaded scenario with the options of its run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -10,11 +10,11 @@ use scenario::ScenarioFile;
 use scenario::program::ProgramHost;
 use scenario::text::{quote_argument, quote_path};
 use serde_json::Value;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, CustomInvariant, Outcome, RunOptions};
 use world::program::function::Function;
 
 use crate::function::{self, Context};
-use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
+use crate::{ClusterView, Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
 
 /// A validated scenario, with the seed, variant and overrides to run it with.
 ///
@@ -37,6 +37,7 @@ pub struct Scenario {
     overrides: Vec<String>,
     mutants: Vec<String>,
     functions: BTreeMap<String, Function>,
+    invariants: Vec<CustomInvariant>,
 }
 
 impl Scenario {
@@ -78,6 +79,7 @@ impl Scenario {
             overrides: Vec::new(),
             mutants: Vec::new(),
             functions: BTreeMap::new(),
+            invariants: Vec::new(),
         }
     }
 
@@ -144,6 +146,32 @@ impl Scenario {
         self
     }
 
+    /// Adds an invariant that must always hold. `holds` returns `Err` with what it has found if the invariant is broken.
+    /// The run then ends with [`Verdict::Violation`](crate::Verdict::Violation).
+    ///
+    /// `holds` is called after each event, from time 0 until the last step has ended. It must not keep state, because
+    /// the runs of a sweep and of a proof share it. Each invariant needs a name of its own.
+    ///
+    /// ```
+    /// let lab = highwater::Scenario::builtin("kill-broker-1")?.invariant("broker-3 stays in sync", |cluster| {
+    ///     let partition = cluster.partition("purchases", 0).ok_or("there is no purchases-0")?;
+    ///     if partition.isr.contains(&3) { Ok(()) } else { Err(format!("ISR {:?}", partition.isr)) }
+    /// });
+    /// lab.seed(7).run()?.assert_passed();
+    /// # Ok::<(), highwater::Error>(())
+    /// ```
+    #[must_use]
+    pub fn invariant<F>(mut self, name: &str, holds: F) -> Scenario
+    where
+        F: Fn(ClusterView<'_>) -> Result<(), String> + Send + Sync + 'static,
+    {
+        self.invariants.push(CustomInvariant {
+            name: name.to_owned(),
+            holds: Arc::new(move |view| holds(ClusterView(view))),
+        });
+        self
+    }
+
     /// Simulates the scenario once, on the calling thread.
     ///
     /// # Errors
@@ -199,7 +227,19 @@ impl Scenario {
             return Err(Error::new(ErrorKind::Invalid, message));
         }
         let arguments = arguments + scenario.allow_flag();
-        Ok(Prepared { scenario, program, arguments })
+        self.check_invariant_names(&scenario)?;
+        Ok(Prepared { scenario, invariants: self.invariants.clone(), program, arguments })
+    }
+
+    /// Reports and proofs tell invariants apart by their names.
+    fn check_invariant_names(&self, scenario: &scenario::Scenario) -> Result<(), Error> {
+        let mut names = BTreeSet::from_iter(scenario.invariants.iter().map(|invariant| &invariant.name));
+        let Some(repeated) = self.invariants.iter().find(|invariant| !names.insert(&invariant.name)) else {
+            return Ok(());
+        };
+        let message =
+            format!("error: two invariants are named {:?}\n  = help: rename one of them", repeated.name);
+        Err(Error::new(ErrorKind::Invalid, message))
     }
 }
 
@@ -212,6 +252,7 @@ impl fmt::Debug for Scenario {
             .field("overrides", &self.overrides)
             .field("mutants", &self.mutants)
             .field("functions", &self.functions.keys())
+            .field("invariants", &self.invariants)
             .finish()
     }
 }
@@ -219,6 +260,7 @@ impl fmt::Debug for Scenario {
 /// A scenario with all options applied, ready to run with any seed.
 pub(crate) struct Prepared {
     scenario: scenario::Scenario,
+    invariants: Vec<CustomInvariant>,
     /// The parts of the command line before and after `--seed`.
     program: String,
     arguments: String,
@@ -226,8 +268,8 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     /// Runs once, without the further runs that explain violations.
-    pub(crate) fn passes(&self, seed: u64) -> Result<bool, Error> {
-        Ok(self.simulate(&self.options(seed))?.report.verdict == reports::Verdict::Pass)
+    pub(crate) fn unexplained_report(&self, seed: u64) -> Result<reports::RunReport, Error> {
+        Ok(self.simulate(&self.options(seed))?.report)
     }
 
     pub(crate) fn report(&self, seed: u64) -> Result<Report, Error> {
@@ -243,10 +285,10 @@ impl Prepared {
     }
 
     fn options(&self, seed: u64) -> RunOptions {
-        let reproduce = match self.scenario.functions.is_empty() {
+        let reproduce = match self.scenario.functions.is_empty() && self.invariants.is_empty() {
             true => format!("{} --seed {seed}{}", self.program, self.arguments),
             false => format!("scenario.seed({seed}).run()"),
         };
-        RunOptions { reproduce, ..RunOptions::of_seed(seed) }
+        RunOptions { reproduce, invariants: self.invariants.clone(), ..RunOptions::of_seed(seed) }
     }
 }

@@ -1,9 +1,11 @@
 //! Runs one scenario with many seeds.
 
 use std::ops::RangeInclusive;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rayon::prelude::*;
+use search::sweep::invariants::{InvariantSummary, InvariantTotals};
 
 use crate::scenario::Prepared;
 use crate::{Error, ErrorKind, Report};
@@ -18,6 +20,7 @@ pub struct Sweep {
     runs: u64,
     failed_seeds: Vec<u64>,
     first_failure: Option<Report>,
+    unreached_invariants: Vec<String>,
 }
 
 impl Sweep {
@@ -29,20 +32,32 @@ impl Sweep {
         })?;
         // Seeds above an error are skipped: a function that blocks costs each of them seconds and a thread.
         let lowest_error = AtomicU64::new(u64::MAX);
+        let invariants = Mutex::new(InvariantTotals::default());
         let failure = |seed| {
             if seed > lowest_error.load(Ordering::Relaxed) {
                 return None;
             }
-            let passed =
-                scenario.passes(seed).inspect_err(|_| _ = lowest_error.fetch_min(seed, Ordering::Relaxed));
-            passed.map(|passed| (!passed).then_some(seed)).transpose()
+            let report = match scenario.unexplained_report(seed) {
+                Ok(report) => report,
+                Err(error) => {
+                    lowest_error.fetch_min(seed, Ordering::Relaxed);
+                    return Some(Err(error));
+                }
+            };
+
+            let summaries = Vec::from_iter(report.invariants.iter().map(InvariantSummary::of));
+            invariants.lock().expect("adding a run does not panic").add((seed, 0), &summaries);
+            (report.verdict != reports::Verdict::Pass).then_some(Ok(seed))
         };
         let failures: Vec<Result<u64, Error>> =
             threads.install(|| seeds.into_par_iter().filter_map(failure).collect());
         // Collected in two steps, so that the error is always that of the lowest seed.
         let failed_seeds = failures.into_iter().collect::<Result<Vec<u64>, Error>>()?;
         let first_failure = failed_seeds.first().map(|seed| scenario.report(*seed)).transpose()?;
-        Ok(Sweep { runs, failed_seeds, first_failure })
+
+        let invariants = invariants.into_inner().expect("adding a run does not panic");
+        let unreached_invariants = invariants.unreached().map(|tally| tally.name.clone()).collect();
+        Ok(Sweep { runs, failed_seeds, first_failure, unreached_invariants })
     }
 
     /// Returns the number of runs.
@@ -50,9 +65,14 @@ impl Sweep {
         self.runs
     }
 
-    /// Returns true if every run passed.
+    /// Returns true if every run passed, and each `sometimes` invariant was reached in some run.
     pub fn passed(&self) -> bool {
-        self.failed_seeds.is_empty()
+        self.failed_seeds.is_empty() && self.unreached_invariants.is_empty()
+    }
+
+    /// Returns the names of the `sometimes` invariants that no run has reached.
+    pub fn unreached_invariants(&self) -> &[String] {
+        &self.unreached_invariants
     }
 
     /// Returns the seeds whose runs did not pass, in ascending order.
@@ -65,10 +85,15 @@ impl Sweep {
         self.first_failure.as_ref()
     }
 
-    /// Panics unless every run passed. The message lists the failed seeds and shows the report of the first.
+    /// Panics unless the sweep passed. The message lists the failed seeds and shows the report of the first.
     #[track_caller]
     pub fn assert_passed(&self) {
-        let Some(report) = &self.first_failure else { return };
+        let Some(report) = &self.first_failure else {
+            let unreached = &self.unreached_invariants;
+            assert!(unreached.is_empty(), "none of {} runs reached the invariants {unreached:?}", self.runs);
+            return;
+        };
+
         let failed = self.failed_seeds.len();
         let seeds: Vec<String> =
             self.failed_seeds.iter().take(MAX_LISTED_SEEDS).map(u64::to_string).collect();

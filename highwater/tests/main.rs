@@ -31,6 +31,7 @@ mod golden;
 mod help;
 mod histories;
 mod import;
+mod invariant_outputs;
 mod keep_disks;
 mod kills;
 mod layers;

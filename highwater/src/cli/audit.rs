@@ -143,6 +143,7 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
             error => error.to_string(),
         })?;
     super::changes::warn_of_overrides(&audit.scenario);
+    super::changes::note_unchecked_invariants("audit", &audit.scenario);
     // The name of a rack may contain a comma.
     let names = args.skip.iter().flat_map(|list| match find_fault(&audit, list) {
         Ok(_) => vec![list.as_str()],

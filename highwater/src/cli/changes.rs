@@ -63,3 +63,12 @@ impl Changes {
 pub fn warn_of_overrides(scenario: &Scenario) {
     scenario.override_warnings.iter().for_each(|text| out::eprintln(&format!("warning: {text}")));
 }
+
+/// Prints a note if the scenario has invariants, for a command that does not check them.
+pub fn note_unchecked_invariants(command: &str, scenario: &Scenario) {
+    if !scenario.invariants.is_empty() {
+        out::eprintln(&format!(
+            "note: `{command}` does not check the scenario's invariants; `run` and `sweep` do"
+        ));
+    }
+}

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
-use scenario::{ClientKind, ScenarioFile};
+use scenario::{ClientKind, Scenario, ScenarioFile};
 use search::matrix::cells::{Acks, Axes};
 use search::matrix::{Cell, measure, show};
 use search::sweep::plan::{self, Plan};
@@ -87,6 +87,10 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let file = load(&args.scenario)?;
     super::programs::refuse("matrix", &file)?;
     let producer = producer(&file)?;
+    super::changes::note_unchecked_invariants(
+        "matrix",
+        &file.variant(None).map_err(|error| error.to_string())?,
+    );
     let to_bools = |values: &[YesNo]| values.iter().map(|value| *value == YesNo::Yes).collect();
     let acks = |value: &AcksValue| if *value == AcksValue::One { Acks::One } else { Acks::All };
     let axes = Axes {
@@ -99,7 +103,10 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let (mut cases, mut cells) = (Vec::new(), Vec::new());
     for settings in axes.cells() {
         let overrides = settings.overrides(&producer);
-        let apply = |variant: Option<&str>, set: &[String]| apply(&file, variant, set);
+        // An invariant without a measurement would fail its run, and so take that run out of the figures.
+        let apply = |variant: Option<&str>, set: &[String]| {
+            apply(&file, variant, set).map(|scenario| Scenario { invariants: Vec::new(), ..scenario })
+        };
         cases.extend(
             plan::cases(&[None], &overrides, &[], "", apply)
                 .map_err(|error| format!("{error}{MISSING_KEYS_HELP}"))?,

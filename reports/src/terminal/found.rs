@@ -89,7 +89,14 @@ fn total_in_table(programs: &Programs, finding: &ViolationReport) -> Option<(u64
 
 fn title(page: &mut Page, report: &RunReport, finding: &ViolationReport, subjects: &str, count: u64) {
     if let Some(invariant) = report.invariant_of(finding) {
-        return wrapped(page, "", "  ", &format!("{} is broken", invariant.title()), BAD.bold());
+        let title = format!("{} is broken at {:.3} s", invariant.title(), finding.at_seconds);
+        wrapped(page, "", "  ", &title, BAD.bold());
+        // A closure has no condition to show, and an invariant without a name is called by its condition.
+        if invariant.line > 0 && !invariant.name.contains(&invariant.condition) {
+            let stated = format!("Expected {}: {}.", invariant.kind.word(), invariant.condition);
+            wrapped(page, "  ", "    ", &stated, Style::new());
+        }
+        return;
     }
 
     let times = match total_in_table(&report.programs, finding) {

@@ -60,7 +60,7 @@ pub struct Trial {
 
 /// The trials for one run.
 pub struct Trials<'a> {
-    /// Trials use its seed and its handle.
+    /// Trials use its seed, its handle and its invariants.
     options: &'a RunOptions,
     original: &'a RunReport,
     budget: Budget,
@@ -94,7 +94,13 @@ impl<'a> Trials<'a> {
         let resumed = (self.checkpoint.as_ref().zip(options.experiment.as_ref())).and_then(
             |(checkpoint, experiment)| checkpoint.run_experiment(experiment, time_limit, handle.clone()),
         );
-        let options = RunOptions { seed: self.options.seed, time_limit: Some(time_limit), handle, ..options };
+        let options = RunOptions {
+            seed: self.options.seed,
+            time_limit: Some(time_limit),
+            handle,
+            invariants: self.options.invariants.clone(),
+            ..options
+        };
         let outcome = resumed.unwrap_or_else(|| runner::run(scenario, &options)).ok();
 
         self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));

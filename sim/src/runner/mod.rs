@@ -299,6 +299,7 @@ fn outcome(
         wall_seconds,
         ..runner.report(&world, &result, &options.reproduce)
     };
+    runner.focus_film_on_invariant(&report);
     let (trace, traced_calls) = trace_lines(&mut world);
 
     let mismatch = runner.violation_mismatch().map(|(mismatch, _)| mismatch);

@@ -165,6 +165,10 @@ impl SessionSpec {
         let notes = [
             (runs, "its clients, steps and expectations do not run; `highwater run --live` runs them"),
             (
+                !scenario.invariants.is_empty(),
+                "its invariants are not checked; `highwater run --live` checks them",
+            ),
+            (
                 cluster.network != LinkSettings::default(),
                 "its \"network\" is not applied; a \"link\" step adds latency",
             ),

@@ -55,6 +55,9 @@ impl KeptFailure {
                         this file elsewhere and run it with `highwater sweep`";
             format!("error: {}: {problem}\n  = help: {help}", path.display())
         };
+        if !scenario.invariants.is_empty() {
+            return Err(refuse("it has \"invariants\", which the gate would not check".to_owned()));
+        }
         let record = SavedFailure::of(&scenario).map_err(refuse)?;
         let record = record.ok_or_else(|| refuse("it has no key \"saved_failure\"".to_owned()))?;
 

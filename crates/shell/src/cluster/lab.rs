@@ -40,7 +40,25 @@ impl Setup {
     /// Returns the setup of a cluster that was not imported.
     pub fn new(mut document: Value, seed: u64) -> Setup {
         document["limit"] = crate::LIMIT.into();
+        remove_invariants(&mut document);
         Setup { document, seed, aliases: Vec::new(), project: Project::default() }
+    }
+}
+
+/// Removes a scenario's invariants, and their names in `finally`. They describe its steps, and not those of a session.
+fn remove_invariants(document: &mut Value) {
+    let removed = document.as_object_mut().and_then(|keys| keys.shift_remove("invariants"));
+    let Some(Value::Array(invariants)) = removed else { return };
+    let is_removed = |violation: &Value| {
+        let name = violation.get("name").unwrap_or(violation);
+        name == scenario::Checker::Invariant.name()
+            || invariants.iter().any(|invariant| invariant["name"] == *name)
+    };
+
+    for pointer in ["/finally/violations", "/finally/violations/has", "/finally/violations/lacks"] {
+        if let Some(Value::Array(violations)) = document.pointer_mut(pointer) {
+            violations.retain(|violation| !is_removed(violation));
+        }
     }
 }
 

@@ -79,6 +79,10 @@ fn cluster(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
         [one] if !cluster_files::has_extension(one) => {
             let document = load(one).and_then(|file| {
                 super::programs::refuse("shell", &file)?;
+                super::changes::note_unchecked_invariants(
+                    "shell",
+                    &file.variant(None).map_err(|error| error.to_string())?,
+                );
                 file.document(None, &[]).map_err(|error| error.to_string())
             });
             document.map(|document| Shell::new(Some(document), seed))

@@ -72,7 +72,12 @@ const VIOLATION: Schema = Schema::Either(
             name: "a violation",
             doc: "This form selects the violations of one checker on one topic.",
             fields: &[
-                req("name", Schema::Text, "The checker that reports the violation.").with_values(&[CHECKERS]),
+                req(
+                    "name",
+                    Schema::Text,
+                    "The checker that reports the violation, or the name of an invariant.",
+                )
+                .with_values(&[CHECKERS]),
                 opt("topic", Schema::Text, "Only violations on this topic match. Default: any topic."),
             ],
         }),
@@ -110,7 +115,7 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
         )
         .with_values(&[CHECKERS])
         .taking(
-            "a list of [checkers](checker-names.md) or of [violations on a topic](#a-violation), or [`has` \
+            "a list of [checkers](checker-names.md), of names of [invariants](invariants.md) or of [violations on a topic](#a-violation), or [`has` \
              and `lacks`](#violations)",
         ),
         opt(

@@ -124,23 +124,14 @@ impl ScenarioRunner {
                 .extend(crate::runner::environment::releases::ignored_settings(world, &self.scenario));
             report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
         }
-        self.name_deciding_invariant(&mut report);
+        if result.is_ok() {
+            self.name_deciding_invariant(&mut report);
+        }
         self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(probe, &report);
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
         scenario.secrets.hide_in_report(&mut report);
         report
-    }
-
-    /// Makes a broken invariant that fails the run the reason for the verdict, with its line, moment and value.
-    fn name_deciding_invariant(&self, report: &mut RunReport) {
-        if report.verdict == Verdict::Violation
-            && let Some((Mismatch::Unexpected(index), _)) = self.violation_mismatch()
-            && let Some(invariant) = report.invariant_of(&report.violations[index]).cloned()
-        {
-            report.reason = Some(invariant.statement());
-            report.unsettled.invariant = Some(invariant.name);
-        }
     }
 
     /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs

@@ -4,6 +4,7 @@
 //! so a run has the same digest with and without them. A broken invariant becomes a finding, and the run goes on.
 
 mod closure;
+mod outputs;
 mod stated;
 
 use reports::{InvariantKind, InvariantOutcome, InvariantReport};

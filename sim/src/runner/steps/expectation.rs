@@ -159,14 +159,7 @@ impl ScenarioRunner {
         });
         let mut harms: Vec<Harm> = unmet.filter_map(|check| harm_behind(check.field.value)).collect();
         harms.sort_unstable();
-        let (kind, name) = match &condition.subject {
-            Subject::Partition(topic, index) => (FocusKind::Partition, format!("{topic}-{index}")),
-            Subject::Topic(name) => (FocusKind::Topic, name.clone()),
-            Subject::Client(name) => (FocusKind::Client, name.clone()),
-            Subject::Group(name) => (FocusKind::Group, name.clone()),
-            Subject::Quorum => (FocusKind::Quorum, condition.cluster.clone().unwrap_or_default()),
-            _ => (FocusKind::Other, String::new()),
-        };
+        let (kind, name) = focus_of(condition);
         let hidden = |text: &str| self.scenario.secrets.hide(text).into_owned();
         let unmet = Some((hidden(expected), hidden(found)));
         let film = self.observer.recorder.builder().expect("the run is being filmed");
@@ -193,6 +186,18 @@ impl ScenarioRunner {
             *targets = targets.iter().map(bind).collect::<Result<Vec<_>, _>>()?.concat();
         }
         Ok(bound)
+    }
+}
+
+/// Returns the kind and the name of what a film should show for a condition.
+pub(in crate::runner) fn focus_of(condition: &Condition) -> (FocusKind, String) {
+    match &condition.subject {
+        Subject::Partition(topic, index) => (FocusKind::Partition, format!("{topic}-{index}")),
+        Subject::Topic(name) => (FocusKind::Topic, name.clone()),
+        Subject::Client(name) => (FocusKind::Client, name.clone()),
+        Subject::Group(name) => (FocusKind::Group, name.clone()),
+        Subject::Quorum => (FocusKind::Quorum, condition.cluster.clone().unwrap_or_default()),
+        _ => (FocusKind::Other, String::new()),
     }
 }
 

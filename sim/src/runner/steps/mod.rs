@@ -4,7 +4,7 @@ pub(super) mod awaited;
 pub mod chaos;
 pub mod command;
 pub mod evaluate;
-mod expectation;
+pub(super) mod expectation;
 mod host_faults;
 pub(crate) mod intercepts;
 mod lesson;

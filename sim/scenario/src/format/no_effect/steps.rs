@@ -127,6 +127,7 @@ pub(super) fn check_checker_applies(
     let missing = match checker.concern() {
         Concern::Program if scenario.programs().next().is_none() => "programs",
         Concern::Mirror if !has_mirror => "mirrors",
+        Concern::Invariant if scenario.invariants.is_empty() => "\"invariants\"",
         _ => return,
     };
     warnings.add(place, checker.name(), format_args!("it checks {missing}, and the scenario has none"));
