@@ -77,6 +77,20 @@ fn a_consumer_that_repeats_its_records_forever_does_not_recover() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_slow_recovery_is_one_long_outage() {
+    let restart = json!([{ "wait": "5s" }, { "kill": "billing" }, { "start": "billing" }]);
+    // The first outage begins too late to be noticed during the steps, and the second one spans a restart.
+    for times in [1, 2] {
+        let mut scenario = dead_member(90_000);
+        scenario["steps"] = json!([{ "repeat": { "times": times, "steps": restart } }, { "wait": "500ms" }]);
+
+        let outages = run(scenario).outages;
+        assert!(matches!(&outages[..], [only] if only.ended && only.seconds() > 80.0), "{outages:#?}");
+    }
+}
+
+#[test]
 fn a_missed_deadline_fails_and_names_the_time_that_is_enough() {
     let run_within = |seconds: u64| {
         let mut scenario = dead_member(10_000);

@@ -22,7 +22,7 @@ const MIN_COMMIT_FAILURES: Nanos = Nanos::from_secs(4);
 pub(super) struct Pace {
     /// True if there are so many clients that causes are looked up less often.
     pub is_relaxed: bool,
-    /// False after the last step, when the runner itself stops clients and restarts nodes.
+    /// False after the last step, when the runner itself stops clients and restarts nodes, unless the recovery is slow.
     pub may_open: bool,
 }
 

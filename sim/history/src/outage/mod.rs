@@ -252,7 +252,7 @@ impl Detector {
         let world = sources.world;
         let pace = interval::Pace {
             is_relaxed: self.clients.len() > MANY_CLIENTS,
-            may_open: !sources.history.is_finishing(),
+            may_open: !sources.history.is_finishing() || sources.history.is_recovery_slow,
         };
         for client in &mut self.clients {
             let process = world.client(client.proc);

@@ -52,6 +52,8 @@ struct Reader {
     topics: Vec<ReadTopic>,
     first_seen: SimTime,
     is_active: bool,
+    /// The value of `is_active` in the scan before.
+    was_active: bool,
     /// The last time at which records piled up for a known reason.
     backlog: Option<Backlog>,
     /// Records wait although their consumer has nothing else to do.
@@ -147,6 +149,7 @@ impl Readers {
                 topics: Vec::new(),
                 first_seen: diagnosis.now,
                 is_active: true,
+                was_active: true,
                 backlog: None,
                 stalled: None,
                 behind: None,
@@ -298,13 +301,13 @@ impl Reader {
 
     fn read_positions(&mut self, diagnosis: &Diagnosis<'_>, logs: &mut Logs) {
         let members = std::mem::take(&mut self.members);
-        let was_active = std::mem::replace(&mut self.is_active, false);
+        self.was_active = std::mem::replace(&mut self.is_active, false);
         for (proc, topics) in &members {
             let consumer = diagnosis.world.client(*proc).and_then(client::Process::consumer);
             if consumer.is_none() && !diagnosis.will_run(*proc) {
                 continue;
             }
-            if !was_active && !self.is_active {
+            if !self.was_active && !self.is_active {
                 let backlog = |chain| Backlog { from: SimTime::ZERO, until: diagnosis.now, chain };
                 self.backlog = diagnosis.absence(*proc).map(backlog);
             }
@@ -376,6 +379,12 @@ impl Reader {
     }
 
     fn scan(&mut self, diagnosis: &Diagnosis<'_>, logs: &Logs, pace: Pace, log: &mut Log) {
+        // A scan can fall between the steps that kill a stalled consumer and start it again. The outage goes on then.
+        let is_stalled = self.stalled.as_ref().is_some_and(|open| open.progress.1 != open.scans);
+        if is_stalled && self.was_active && !self.is_active && pace.may_open {
+            return;
+        }
+
         let now = diagnosis.now;
         for (kind, (oldest, late)) in
             [OutageKind::Stalled, OutageKind::Behind].into_iter().zip(self.oldest_unread(logs, now))

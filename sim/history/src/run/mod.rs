@@ -66,6 +66,8 @@ pub struct RunHistory {
     new_failures: Vec<ProcId>,
     last_change: SimTime,
     is_finishing: bool,
+    /// True while the final recovery takes so long that whatever still waits is an outage, although the steps are over.
+    pub is_recovery_slow: bool,
     /// Real nodes report what a step has done to them some time after the step.
     has_real_nodes: bool,
 }

@@ -127,14 +127,16 @@ impl ScenarioRunner {
         let Some(first) = pending.first().map(|reason| reason.text.clone()) else { return Ok(pending) };
 
         let mut progress = RecoveryProgress::default();
+        self.observer.outages.history.is_recovery_slow = true;
         while !pending.is_empty() && progress.advances_to(&pending) {
             let round = LivenessBounds::of(self).for_progress(&pending, sim.world());
             pending = self.pending_after(sim, round).await?;
         }
+        self.observer.outages.history.is_recovery_slow = false;
 
         if has_converged(self, sim.world()) {
             let took = whole_seconds(sim.now().since(began));
-            let text = format!("recovered only after {took}. After {SETTLING_TIME}: {first}");
+            let text = format!("recovered only after {took} (pending after {SETTLING_TIME}: {first})");
             self.observer.add_entry(sim.now(), "cluster", self.scenario.cluster.label(&text), Tone::Bad);
         }
         pending.retain(|reason| !self.excuse_as_bug_of_kafka(reason, sim.world()));
