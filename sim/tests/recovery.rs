@@ -107,3 +107,19 @@ fn a_missed_deadline_fails_and_names_the_time_that_is_enough() {
     assert_eq!(run_within(needed).verdict, Verdict::Pass);
     assert_eq!(run_within(needed - 2).verdict, Verdict::Liveness);
 }
+
+#[test]
+#[cfg(feature = "mutants")]
+#[ignore = "slow: cargo slow-tests"]
+fn a_mutant_that_stalls_a_sound_cluster_fails() {
+    let sound = include_str!("../../scenarios/chaos/sound-transactions.json");
+    for mutant in ["partition-not-added", "marker-left-out"] {
+        let mut document: Value = serde_json::from_str(sound).unwrap();
+        document["cluster"]["mutants"] = json!([mutant]);
+        let file = scenario::parse("sound.json".as_ref(), document.to_string()).unwrap();
+
+        let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+        assert_eq!(report.verdict, Verdict::Liveness, "{mutant}");
+        assert!(report.reason.unwrap().contains("waits for the end of the transaction"), "{mutant}");
+    }
+}
