@@ -19,6 +19,7 @@ mod incidents;
 mod intercepts;
 mod invariants;
 mod judge_of_counts;
+mod judge_of_invariants;
 mod judge_of_proofs;
 mod lab_sensitivity;
 mod labs;

@@ -39,13 +39,20 @@ fn a_line_that_does_nothing_gets_one_warning() {
         ("/cluster/brokers/1", json!({ "rack": "a", "config": { "broker.rack": "b" } }), "broker.rack wins"),
         ("/topics/0/config/min.compaction.lag.ms", json!(5), "lacks \"compact\""),
         ("/topics/0/config", json!({ "cleanup.policy": "compact", "retention.ms": 5 }), "lacks \"delete\""),
-        ("/topics/0/replication_factor", json!(1), "has one replica"),
+        ("/topics/0/replication_factor", json!(1), "Kafka uses 1"),
         ("/clients/shop/producer/config/transaction.timeout.ms", json!(5000), "has transactions"),
         ("/clients/app/consumer/config/group.id", json!("h"), "\"group\" wins"),
         ("/clients/app/consumer/config/enable.auto.commit", json!(true), "\"commit\" wins"),
         ("/clients/app/consumer/config/auto.commit.interval.ms", json!(5), "it needs \"commit\""),
         ("/clients/tail/consumer/config/session.timeout.ms", json!(9000), "joins no group"),
         ("/clients/tail/consumer/commit", json!("after"), "has no \"group\""),
+        ("/clients/shop/producer/config/compression.gzip.level", json!(3), "needs compression.type=gzip"),
+        ("/cluster/config/num.io.threads", json!(1), "need --kafka: num.io.threads"),
+        ("/steps/0", json!({ "roll": 1, "config": { "min.insync.replicas": 1 } }), "has its own value"),
+        ("/steps/0", json!({ "roll": 1, "config": { "broker.session.timeout.ms": 5000 } }), "starts none"),
+        ("/steps/0", json!({ "roll": 1, "unset": ["log.roll.ms"] }), "no node has"),
+        ("/steps/0", json!({ "intercept": { "api": "Fetch", "do": { "delay": "0s" } } }), "takes no time"),
+        ("/steps/0", json!({ "command": list, "files": { "a.json": "{}" } }), "names none of them"),
         ("/cpu_limit", json!("1s"), "limits programs"),
         ("/steps/0/wait", json!("0s"), "no time passes"),
         ("/steps/0/as", json!("victim"), "selects no process"),
@@ -79,5 +86,22 @@ fn a_violation_cannot_be_forbidden_on_a_topic_that_never_exists() {
         let lacks = json!({ "lacks": [{ "name": "lost-write", "topic": topic }] });
         let scenario = changed("/finally/violations", &lacks).unwrap();
         assert_eq!(runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.verdict, verdict);
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_node_or_a_poison_that_the_run_never_uses_gets_a_warning() {
+    for (pointer, value, reason) in [
+        ("/cluster/brokers/3", json!({ "start": "later" }), "broker-3 never ran"),
+        (
+            "/clients/tail/consumer/poison",
+            json!({ "shop-1": "1ms", "shop-999": "1ms" }),
+            "shop-999 has no effect",
+        ),
+    ] {
+        let scenario = changed(pointer, &value).unwrap();
+        let warnings = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.warnings;
+        assert!(matches!(&warnings[..], [only] if only.contains(reason)), "{warnings:?}");
     }
 }

@@ -41,6 +41,27 @@ impl ScenarioRunner {
         scope
     }
 
+    /// Warns of the nodes and the poisoned messages that a complete run has never used.
+    pub(super) fn warn_of_unused_parts(&mut self) {
+        if self.scenario.is_generated || self.replay.has_diverged {
+            return;
+        }
+
+        for node in self.not_joined.iter() {
+            self.step_warnings
+                .push(format!("{node} never ran: it has \"start\": \"later\", and no step starts it"));
+        }
+        for (message, _) in self.scenario.clients.iter().flat_map(|client| &client.poison) {
+            let (producer, number) = message.rsplit_once('-').expect("the name of a message was validated");
+            let sent = self.observer.messages_created(producer);
+            if number.parse().is_ok_and(|number: u64| number >= sent) {
+                self.step_warnings.push(format!(
+                    "the poison {message} has no effect: {producer} sent only {sent} messages"
+                ));
+            }
+        }
+    }
+
     fn idle_client(&self, client: &Client, report: &RunReport) -> Option<IdleClient> {
         let stats = self.observer.stats(&client.name).cloned().unwrap_or_default();
         let delivery = report.programs.get(&client.name).and_then(|program| program.delivery.as_ref());

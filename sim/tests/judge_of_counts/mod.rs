@@ -223,12 +223,7 @@ fn judge(number: u64) -> Judgement {
 }
 
 fn numbers() -> Range<u64> {
-    let Some(text) = std::env::var_os("COUNT_DRAWS") else {
-        return 0..crate::sweeps::size(DEFAULT_DRAWS.end, FULL_DRAWS);
-    };
-    let text = text.to_str().unwrap();
-    let (first, end) = text.split_once("..").unwrap_or(("0", text));
-    first.parse().unwrap()..end.parse().unwrap()
+    crate::sweeps::draws("COUNT_DRAWS", DEFAULT_DRAWS.end, FULL_DRAWS)
 }
 
 /// Returns in how many of the sets each item is.

@@ -30,12 +30,7 @@ const FULL_DRAWS: u64 = 300;
 const UNWRAPPED: usize = 10_000;
 
 fn numbers() -> Range<u64> {
-    let Some(text) = std::env::var_os("PROOF_DRAWS") else {
-        return 0..crate::sweeps::size(EVERYDAY_DRAWS, FULL_DRAWS);
-    };
-    let text = text.to_str().unwrap();
-    let (first, end) = text.split_once("..").unwrap_or(("0", text));
-    first.parse().unwrap()..end.parse().unwrap()
+    crate::sweeps::draws("PROOF_DRAWS", EVERYDAY_DRAWS, FULL_DRAWS)
 }
 
 /// Returns the JSON and the full text that the product reports for a scenario.

@@ -97,7 +97,7 @@ impl CommandStep {
             stdin: self.stdin.clone(),
             stdin_open: self.stdin_open,
             files: self.files.clone(),
-            timeout: COMMAND_TIMEOUT,
+            timeout: if self.background.is_some() { Command::DEFAULT_TIMEOUT } else { COMMAND_TIMEOUT },
             background: self.background.clone(),
         }))
     }

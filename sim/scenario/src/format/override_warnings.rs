@@ -230,6 +230,18 @@ fn of_topics(
     winners
 }
 
+/// Returns true if a cluster declares topics, and each has its own value in place of this setting of nodes.
+pub(super) fn loses_to_all_topics(
+    owner: &Tree,
+    scenario: &Scenario,
+    cluster: &Cluster,
+    name: &str,
+    value: &str,
+) -> bool {
+    let winners = of_topics(Some(owner), scenario, cluster, name, value);
+    !winners.is_empty() && winners.len() == scenario.topics_of(cluster.id).len()
+}
+
 /// Returns the nodes with their own value for a setting of their cluster, and whatever has the setting in a finer unit.
 fn of_nodes(root: &Tree, cluster: &Cluster, name: &str, value: &str) -> Vec<Winner> {
     let tree = root.field("cluster").or_else(|| named_cluster(root, cluster));

@@ -52,6 +52,7 @@ impl ScenarioRunner {
         self.check_intercepts_fired()?;
         self.check_background_commands(env.probe())?;
         self.check_topics_of_violations()?;
+        self.warn_of_unused_parts();
         self.check_final_expectations(env)?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
         Ok(())

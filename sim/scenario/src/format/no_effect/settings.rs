@@ -1,10 +1,17 @@
 //! Settings that nothing reads, or that another value replaces.
 
+use broker_core::config::no_effect_reason;
+use broker_core::metadata::ResourceType;
+use reports::condense;
+use wire::sorted::SortedSet;
+
 use super::{Warnings, items};
 use crate::format::build::short_forms;
-use crate::format::override_warnings::finer_units;
+use crate::format::override_warnings::{finer_units, loses_to_all_topics};
 use crate::syntax::tree::Tree;
-use crate::{Client, ClientKind, Cluster, Commit, NodeDef, Scenario, Topic, Verb};
+use crate::{
+    Client, ClientKind, Cluster, Commit, Implementation, NodeDef, Scenario, Step, Target, Topic, Verb,
+};
 
 /// Settings that decide a failover, and that are easily given to a node of the wrong role.
 const READ_BY_CONTROLLERS: [&str; 4] = [
@@ -37,6 +44,8 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
         warnings.of_key(Some(root), "cpu_limit", "it limits programs, and the scenario has none");
     }
 
+    check_ignored(scenario, warnings);
+
     let are_topics_fixed = !may_change_topics(scenario);
     for (cluster, root) in scenario.clusters().zip(short_forms(root)) {
         if let Some(tree) = root.field("cluster") {
@@ -53,6 +62,82 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
         let kind = root.field("clients").and_then(|all| all.field(&client.name)?.entries().first());
         if let Some(kind) = kind {
             check_client(client, &kind.value, warnings);
+        }
+    }
+}
+
+/// Gives one warning for all settings that tune what Highwater's nodes lack, because a real cluster has many of them.
+fn check_ignored(scenario: &Scenario, warnings: &mut Warnings<'_>) {
+    let mut names = SortedSet::new();
+    for cluster in scenario.clusters() {
+        let all = cluster.nodes.iter().flat_map(|node| &node.config).chain(&cluster.config);
+        names.extend(
+            all.filter(|(name, value)| why_ignored(cluster, name, value).is_some()).map(|(name, _)| name),
+        );
+    }
+
+    if !names.is_empty() {
+        let names = condense::list(names.iter(), ", ");
+        warnings
+            .list
+            .push(format!("these settings have no effect on Highwater's nodes, and need --kafka: {names}"));
+    }
+}
+
+fn why_ignored(cluster: &Cluster, name: &str, value: &str) -> Option<&'static str> {
+    /// The settings of listeners are ignored only by a node that runs already. The world simulates the threads of recovery.
+    const USED_AT_START: [&str; 5] = ["listener.", "sasl.", "ssl.", "connection", "num.recovery.threads."];
+
+    let is_used = cluster.implementation == Implementation::Kafka
+        || USED_AT_START.iter().any(|prefix| name.starts_with(prefix));
+    if is_used { None } else { no_effect_reason(ResourceType::Broker, name, value) }
+}
+
+/// Checks the settings that a `start` or `roll` step changes. `tree` is that step.
+pub(super) fn check_step(
+    root: &Tree,
+    scenario: &Scenario,
+    step: &Step,
+    tree: &Tree,
+    warnings: &mut Warnings<'_>,
+) {
+    let Some(changes) = &step.setting_changes else { return };
+    let may_select = |target: &Target, node: &NodeDef| match target {
+        Target::Name(name) if name == "brokers" => node.broker,
+        Target::Name(name) if name == "controllers" => node.controller,
+        Target::Name(name) if scenario.cluster_of_node(name).is_some() => *name == node.name,
+        _ => true,
+    };
+    let nodes = || {
+        scenario.all_nodes().filter(|node| step.verb.started_targets().iter().any(|it| may_select(it, node)))
+    };
+
+    let config = tree.field("config");
+    for (name, value) in &changes.set {
+        if let Some(reason) = why_ignored(&scenario.cluster, name, value) {
+            warnings.of_key(config, name, reason);
+        } else if !nodes().any(|node| reads(node, name)) {
+            let readers = if READ_BY_BROKERS.contains(&name.as_str()) { "brokers" } else { "controllers" };
+            warnings.of_key(config, name, format_args!("only {readers} read it, and this step starts none"));
+        } else if loses_to_all_topics(root, scenario, &scenario.cluster, name, value)
+            && !scenario.any_command(&|_| true)
+        {
+            warnings.of_key(
+                config,
+                name,
+                "each declared topic has its own value, which wins. Change that with a command",
+            );
+        }
+    }
+
+    for name in &changes.unset {
+        let sets = |step: &Step| step.setting_changes.as_ref().is_some_and(|it| it.set.contains_key(name));
+        let is_initial = scenario.clusters().any(|cluster| {
+            let scenario = scenario.seen_from(cluster.id);
+            cluster.nodes.iter().any(|node| crate::node_config(&scenario, node).contains_key(name))
+        });
+        if !is_initial && !scenario.any_step(&sets) {
+            warnings.of_key(Some(tree), "unset", format_args!("no node has the setting {name}"));
         }
     }
 }
@@ -128,10 +213,11 @@ fn check_topic(cluster: &Cluster, topic: &Topic, config: Option<&Tree>, warnings
         }
     }
 
-    if topic.replication_factor == 1 && topic.config.get("min.insync.replicas").is_some_and(|min| min != "1")
-    {
+    let replicas = topic.replication_factor;
+    let min_isr = topic.config.get("min.insync.replicas").and_then(|min| min.parse::<i16>().ok());
+    if let Some(min_isr) = min_isr.filter(|min_isr| *min_isr > replicas) {
         let reason =
-            format!("{} has one replica, and Kafka never requires more than all replicas", topic.name);
+            format!("Kafka uses {replicas}, the replication factor of {}, in place of {min_isr}", topic.name);
         warnings.of_key(config, "min.insync.replicas", reason);
     }
 }
@@ -141,6 +227,15 @@ fn check_client(client: &Client, tree: &Tree, warnings: &mut Warnings<'_>) {
     for (name, value, reason) in imposed_settings(client) {
         if client.config.get(name).is_some_and(|own| !own.eq_ignore_ascii_case(&value)) {
             warnings.of_key(config, name, reason);
+        }
+    }
+
+    for name in client.config.keys() {
+        let codec = name.strip_prefix("compression.").and_then(|rest| rest.strip_suffix(".level"));
+        if let Some(codec) =
+            codec.filter(|codec| client.config.get("compression.type").is_none_or(|used| used != codec))
+        {
+            warnings.of_key(config, name, format_args!("it needs compression.type={codec}"));
         }
     }
 

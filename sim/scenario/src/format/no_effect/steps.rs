@@ -1,6 +1,9 @@
 //! Steps and final checks that do nothing.
 
-use super::{Warnings, items};
+use wire::sans_io::Nanos;
+use world::intercept::{Action, ProcessFault};
+
+use super::{Warnings, items, settings};
 use crate::checker_names::{Checker, Concern};
 use crate::syntax::tree::Tree;
 use crate::{ClientKind, Command, RestoreSource, Scenario, Step, Verb};
@@ -22,12 +25,20 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
             Verb::Repeat(_) if is_empty_repeat() => Some("it has no steps"),
             Verb::Type(typed) if typed.text.is_empty() && !typed.end_of_input => Some("its text is empty"),
             Verb::Snapshot(snapshot) if !is_restored(&snapshot.name) => Some("no step restores it"),
+            Verb::Intercept(intercept) => match intercept.action {
+                Action::Delay { by: Nanos(0), .. }
+                | Action::Process { fault: ProcessFault::Pause(Nanos(0)), .. } => {
+                    Some("its action takes no time")
+                }
+                _ => None,
+            },
             _ => None,
         };
         if let Some(reason) = reason {
             warnings.add(tree, step.verb.word(), reason);
         }
 
+        settings::check_step(root, scenario, step, tree, warnings);
         if let Verb::Command(command) = &step.verb {
             check_command(command, tree, warnings);
         }
@@ -74,6 +85,12 @@ fn check_command(command: &Command, tree: &Tree, warnings: &mut Warnings<'_>) {
             "timeout",
             "a command in the background runs until it ends or a step stops it",
         );
+    }
+    if command.lacks.is_empty() {
+        warnings.of_key(Some(tree), "lacks", "its list is empty");
+    }
+    if !command.files.keys().any(|path| command.words.iter().any(|word| word.contains(path.as_str()))) {
+        warnings.of_key(Some(tree), "files", "the command line names none of them");
     }
     for (key, patterns) in [("prints", &command.prints), ("prints_error", &command.prints_error)] {
         if patterns.iter().all(|pattern| UNLIKE_OUTPUTS.iter().all(|text| pattern.find(text, 0).is_some())) {

@@ -148,6 +148,8 @@ pub struct Command {
 }
 
 impl Command {
+    pub const DEFAULT_TIMEOUT: Duration = Duration(120_000_000_000);
+
     /// Returns true if the step says anything about the output or the exit status.
     pub fn has_checks(&self) -> bool {
         self.exit.is_some()
@@ -237,7 +239,7 @@ fn command(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Command, Diagn
                 (e.key.clone(), content)
             })
             .collect(),
-        timeout: step.optional("timeout", read::duration)?.unwrap_or(Duration(120_000_000_000)),
+        timeout: step.optional("timeout", read::duration)?.unwrap_or(Command::DEFAULT_TIMEOUT),
         background,
         login: security::user_login(step, &names.users)?,
     })
