@@ -15,6 +15,7 @@ const REPLICAS_LACK_RECORDS: &[Checker] = &[
     NoCommittedRecordLost,
     StrongIsr,
     LeaderInIsr,
+    MonotonicEpoch,
     EligibleIsr,
     UncleanShutdownLeavesIsr,
     LeaderCandidateCompleteness,
@@ -58,11 +59,18 @@ fn accompanies(expected: Checker, other: Checker, has_same_subject: bool) -> boo
         return REPLICAS_LACK_RECORDS.contains(&other) && other != expected || is_effect && has_same_subject;
     }
 
+    // A record that is consumed twice from one partition is written twice to another.
+    if matches!((expected, other), (ExactlyOnce, Duplicate) | (Duplicate, ExactlyOnce)) {
+        return true;
+    }
+
     let companions: &[Checker] = match expected {
         _ if QUORUM_DIVERGES.contains(&expected) => QUORUM_DIVERGES,
-        Duplicate | NonmonotonicSend | ContiguousSequences => {
-            &[Duplicate, NonmonotonicSend, ContiguousSequences]
-        }
+        Duplicate => &[NonmonotonicSend, ContiguousSequences, NoZombieWrites],
+        NoZombieWrites => &[Duplicate, TornTransaction, AbortedRead],
+        TornTransaction => &[AbortedRead, HangingTransaction],
+        SingleOwnerPerGeneration => &[CommittedOffsetMonotonic],
+        NonmonotonicSend | ContiguousSequences => &[Duplicate, NonmonotonicSend, ContiguousSequences],
         AbortedRead | ReadCommitted | PrecommittedRead => &[AbortedRead, ReadCommitted, PrecommittedRead],
         PollSkip | IntPollSkip => &[PollSkip, IntPollSkip],
         NonmonotonicPoll | IntNonmonotonicPoll => &[NonmonotonicPoll, IntNonmonotonicPoll],
@@ -89,6 +97,7 @@ mod tests {
             (Duplicate, LostWrite, true, false),
             (NonmonotonicSend, LostWrite, true, false),
             (DuplicateResult, MissingResult, true, false),
+            (ExactlyOnce, Duplicate, false, true),
             (Crash, NoProgress, true, true),
             (Crash, NoProgress, false, false),
         ] {
