@@ -41,11 +41,11 @@ fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> Ruling {
         |partition: &i32| moments.iter().any(|moment| holds(invariant, *partition, moment).is_some());
 
     let status = match (invariant.kind, first) {
+        _ if !partitions.iter().any(is_measured) => InvariantStatus::NeverMeasured,
         (InvariantKind::Sometimes, Some(_)) => InvariantStatus::Reached,
         (InvariantKind::Sometimes, None) => InvariantStatus::NotReached,
         (_, Some(_)) => InvariantStatus::Broken,
-        (_, None) if partitions.iter().any(is_measured) => InvariantStatus::Held,
-        (_, None) => InvariantStatus::NeverMeasured,
+        (_, None) => InvariantStatus::Held,
     };
     (status, first)
 }
