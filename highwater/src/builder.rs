@@ -37,7 +37,7 @@ impl ScenarioBuilder {
         self
     }
 
-    /// Adds a client, such as `json!({ "consumer": { "topic": "orders", "group": "billing" } })`.
+    /// Adds a client, such as `json!({ "consumer": { "topics": ["orders"], "group": "billing" } })`.
     pub fn client(mut self, name: &str, definition: Value) -> ScenarioBuilder {
         self.clients.push((name.to_owned(), definition));
         self

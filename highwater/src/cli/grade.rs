@@ -36,7 +36,6 @@ pub fn grade(args: &GradeArgs) -> Result<u8, String> {
 fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
     let exercise_path = resolve_exercise(&args.exercise)?;
     let (exercise, _) = read(&load(&exercise_path)?)?;
-    super::changes::note_unchecked_invariants("grade", &exercise);
     let (session, seed) = read(&load(&args.session)?)?;
     let seed = args.seed.or(seed).ok_or_else(|| {
         let file = args.session.display();
