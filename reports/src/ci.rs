@@ -226,13 +226,13 @@ fn invariant_case(report: &RunReport, invariant: &InvariantReport) -> Case {
     // A failed step ends a run, perhaps before the first measurement or the fault that matters.
     let has_all_steps = report.steps.iter().all(|step| step.held == Some(true));
     let outcome = match invariant.status() {
-        // The run passes only if `finally.violations` requires the violation.
-        InvariantStatus::Broken if report.verdict == Verdict::Pass => Outcome::Passed,
+        InvariantStatus::Broken if invariant.must_break => Outcome::Passed,
         InvariantStatus::Broken => failed(INVARIANT, "is broken"),
         InvariantStatus::Reached => Outcome::Passed,
         _ if !has_all_steps && report.verdict != Verdict::Pass => {
             Outcome::Skipped("the run ended before its last step".to_owned())
         }
+        InvariantStatus::Undecided => Outcome::Skipped(invariant.statement()),
         InvariantStatus::Held => Outcome::Passed,
         InvariantStatus::NeverMeasured if invariant.kind != InvariantKind::Sometimes => {
             failed(Verdict::Expectation.name(), "was never measured")

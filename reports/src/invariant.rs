@@ -20,6 +20,8 @@ pub struct InvariantReport {
     /// The line in the scenario file; 0 for a closure.
     pub line: usize,
     pub outcome: InvariantOutcome,
+    /// True if `finally.violations` requires that it breaks.
+    pub must_break: bool,
     /// The measurement that came closest to each bound of the condition.
     pub closest: Vec<Extreme>,
     pub grace_seconds: Option<f64>,
@@ -52,6 +54,10 @@ pub enum InvariantOutcome {
     NeverMeasured {
         reason: String,
     },
+    /// It was not broken, but the run ended too early to say that it held.
+    Undecided {
+        reason: String,
+    },
     Reached {
         at_seconds: f64,
     },
@@ -65,6 +71,7 @@ pub enum InvariantStatus {
     Held,
     Broken,
     NeverMeasured,
+    Undecided,
     Reached,
     NotReached,
 }
@@ -131,6 +138,7 @@ impl InvariantReport {
             InvariantOutcome::Held => InvariantStatus::Held,
             InvariantOutcome::Broken { .. } => InvariantStatus::Broken,
             InvariantOutcome::NeverMeasured { .. } => InvariantStatus::NeverMeasured,
+            InvariantOutcome::Undecided { .. } => InvariantStatus::Undecided,
             InvariantOutcome::Reached { .. } => InvariantStatus::Reached,
             InvariantOutcome::NotReached => InvariantStatus::NotReached,
         }
@@ -155,6 +163,7 @@ impl InvariantReport {
                 None => format!("was broken at {at_seconds:.3} s: {found}"),
             },
             InvariantOutcome::NeverMeasured { reason } => format!("was never measured: {reason}"),
+            InvariantOutcome::Undecided { reason } => format!("is undecided: {reason}"),
             InvariantOutcome::Reached { at_seconds } => format!("was reached at {at_seconds:.1} s"),
             InvariantOutcome::NotReached => format!("was not reached{}", self.margins()),
         }
@@ -193,7 +202,9 @@ impl InvariantReport {
                 texts.push(found);
                 texts.extend(causes.iter_mut().map(|cause| &mut cause.text));
             }
-            InvariantOutcome::NeverMeasured { reason } => texts.push(reason),
+            InvariantOutcome::NeverMeasured { reason } | InvariantOutcome::Undecided { reason } => {
+                texts.push(reason)
+            }
             InvariantOutcome::Held | InvariantOutcome::Reached { .. } | InvariantOutcome::NotReached => {}
         }
         texts

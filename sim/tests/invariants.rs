@@ -73,6 +73,9 @@ fn an_invariant_without_any_measurement_fails_the_run() {
         json!({ "always": { "group": "absent", "lag": 0 } }),
         json!({ "never": { "topic": "absent", "isr_size": 1 } }),
         json!({ "never": { "node": 1, "event": "BrokerFenced" } }),
+        json!({ "never": { "node": 101, "state": "fenced" } }),
+        json!({ "never": { "topic": "orders", "leader": 101 } }),
+        json!({ "always": { "topic": "orders", "isr_size": 7 }, "grace": "1m" }),
         json!({ "always": { "client": "late", "failed": 0 } }),
     ] {
         let report = run(json!({
@@ -102,6 +105,7 @@ fn windows_see_an_outage_while_it_lasts() {
         "invariants": [
             { "always": { "client": "shop", "latency": { "max": "1s" } } },
             { "never": { "client": "shop", "acked_rate": { "at_most": 0, "over": "1s" } } },
+            { "never": { "client": "shop", "latency": { "max": { "at_least": "1s" } } } },
         ],
         "steps": [{ "wait": "2s" }, { "pause": 1 }, { "wait": "2s" }, { "expect": { "client": "shop", "latency": { "p99": "1s" } } }],
     }));
@@ -109,6 +113,7 @@ fn windows_see_an_outage_while_it_lasts() {
     // A message is due every 200 ms.
     assert!((3.0..3.22).contains(&broken(&report, 0).1), "{:?}", report.invariants);
     assert!((2.8..3.02).contains(&broken(&report, 1).1), "{:?}", report.invariants);
+    assert_eq!(broken(&report, 2), broken(&report, 0));
     assert!(report.reason.unwrap().contains("still waiting"));
 }
 
@@ -149,6 +154,8 @@ fn an_invariant_that_cannot_mean_anything_is_refused() {
         (json!([{ "always": { "event": "Started" } }]), "checks nothing"),
         (json!([{ "sometimes": { "event": { "not": "Started" } } }]), "checks nothing"),
         (json!([{ "never": { "event": "Started" }, "grace": "1s" }]), "lasts no time"),
+        (json!([{ "never": { "violation": "lost-write" }, "grace": "1s" }]), "a breach never ends"),
+        (json!([{ "never": { "node": { "controller": "active" }, "event": "Started" } }]), "could miss"),
         (json!([{ "sometimes": running, "grace": "1s" }]), "applies only to"),
         (json!([{ "never": { "event": "BrokerFenced", "topic": "orders" } }]), "not about a partition"),
     ] {
@@ -157,4 +164,38 @@ fn an_invariant_that_cannot_mean_anything_is_refused() {
         let error = loaded.unwrap_err().to_string();
         assert!(error.contains(message), "{error}");
     }
+}
+
+#[test]
+fn an_invariant_has_not_held_if_the_run_ends_too_early() {
+    for last in [json!({ "kill": 2 }), json!({ "expect": { "client": "shop", "acked": 0 } })] {
+        let report = run(json!({
+            "invariants": [{ "always": { "node": 2, "state": "running" }, "grace": "1m" }],
+            "steps": [{ "wait": "1s" }, last, { "wait": "1s" }],
+        }));
+        assert!(matches!(report.invariants[0].outcome, InvariantOutcome::Undecided { .. }), "{last}");
+    }
+}
+
+#[test]
+fn a_loss_is_seen_when_the_new_leader_takes_over() {
+    let report = run(json!({
+        "clients": { "shop": { "producer": { "config": { "acks": 1 } } } },
+        "invariants": [{ "always": { "client": "shop", "lost": 0 } }, { "never": { "event": "BecameLeader", "node": 2 } }],
+        "steps": [{ "wait": "1s" }, { "cut": { "between": [1, 2] } }, { "wait": "1s" }, { "power_off": 1 }, { "wait": "12s" }],
+    }));
+    assert_eq!(broken(&report, 0), broken(&report, 1));
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_saved_shell_session_may_describe_a_group_that_does_not_exist() {
+    let verdict = |group: &str| {
+        let command =
+            "kafka-console-consumer --bootstrap-server broker-1:9092 --topic orders --max-messages 1";
+        let describe = "kafka-consumer-groups --bootstrap-server broker-1:9092 --describe --group absent";
+        let expect = json!({ "expect": { "group": group, "members": 0, "lag": 0 } });
+        run(json!({ "steps": [{ "command": command }, { "command": describe, "background": "tool" }, expect] })).verdict
+    };
+    assert_eq!([verdict("absent"), verdict("misspelled")], [Verdict::Pass, Verdict::Expectation]);
 }

@@ -72,6 +72,12 @@ fn a_consumer_that_repeats_its_records_forever_does_not_recover() {
     assert_eq!(report.verdict, Verdict::Liveness);
     assert!(report.reason.unwrap().contains("did not come to rest"));
 
+    // That retention deletes its backlog is no recovery.
+    let mut expiring = scenario.clone();
+    expiring["topics"] =
+        json!([{ "name": "orders", "assignment": [[1, 2]], "config": { "retention.ms": 300_000 } }]);
+    assert_eq!(run(expiring).verdict, Verdict::Liveness);
+
     scenario["finally"]["within"] = json!("5s");
     assert!(run(scenario).unsettled.advice.unwrap().contains("would not have recovered"));
 }

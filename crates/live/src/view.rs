@@ -25,6 +25,10 @@ impl View for RealView<'_> {
         self.runner
     }
 
+    fn has_outside_clients(&self) -> bool {
+        !self.env.is_run()
+    }
+
     fn offsets(&self, _leader: i32, topic: &str, partition: i32) -> Option<LeaderOffsets> {
         let offsets = self.env.snapshot.offsets.get(&TopicPartition::new(topic, partition))?;
         Some(LeaderOffsets {

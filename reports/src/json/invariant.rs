@@ -63,7 +63,9 @@ pub(super) fn invariant(report: &InvariantReport) -> Invariant<'_> {
             json.found = Some(found);
         }
         InvariantOutcome::Reached { at_seconds } => json.at_seconds = Some(round(*at_seconds, 3)),
-        InvariantOutcome::NeverMeasured { reason } => json.unmeasured_reason = Some(reason),
+        InvariantOutcome::NeverMeasured { reason } | InvariantOutcome::Undecided { reason } => {
+            json.unmeasured_reason = Some(reason)
+        }
         InvariantOutcome::Held | InvariantOutcome::NotReached => {}
     }
     json

@@ -1,6 +1,6 @@
 //! Counts the changes of each [`Input`] of conditions, so that a condition is evaluated only when it may have changed.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use broker_core::coordinator::GROUP_TOPIC;
@@ -27,6 +27,8 @@ pub struct InputChanges {
     moved_count: u64,
     /// The partitions with a batch that was sent again, and is not acknowledged yet.
     resent: BTreeSet<TopicPartition>,
+    /// The offset after the highest acknowledged batch of each partition.
+    acked_ends: BTreeMap<TopicPartition, i64>,
     /// The events since the invariants were last examined, if one of them is about an event.
     pub(crate) new_events: Option<Box<NodeEvents>>,
     /// The groups that have ever existed, and the `client.id`s that have joined one. These are always collected.
@@ -36,6 +38,9 @@ pub struct InputChanges {
 
 impl InputChanges {
     pub(crate) fn add_reader(&mut self) {
+        if !self.is_read() {
+            self.acked_ends.clear();
+        }
         self.readers += 1;
         self.mark(Input::Cluster);
     }
@@ -89,6 +94,13 @@ impl InputChanges {
             Event::HighWatermarkAdvanced { .. } | Event::LogFlushed { .. } => {}
             Event::MetadataAppended { .. } | Event::MetadataCommitted { .. } => self.mark(Input::Nodes),
             Event::OffsetsCommitted { .. } => self.mark(Input::Groups),
+            Event::BecameLeader { partition, start_offset, .. } => {
+                self.mark(Input::Cluster);
+                let may_lack_records = self.acked_ends.get(partition).is_none_or(|end| start_offset < end);
+                if may_lack_records && !partition.topic.starts_with("__") {
+                    self.mark(Input::WholeLogs);
+                }
+            }
             // These can be as frequent as messages, and change no field by themselves.
             Event::ProduceRefused { .. }
             | Event::FetchFailed { .. }
@@ -128,8 +140,16 @@ impl InputChanges {
                 self.resent.insert(partition.clone());
                 self.mark(Input::Resends);
             }
-            ClientEvent::BatchAcked { partition, .. } if self.resent.remove(partition) => {
-                self.mark(Input::Resends)
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
+                if self.resent.remove(partition) {
+                    self.mark(Input::Resends);
+                }
+                // With `acks=0`, a batch has no offset.
+                let end = if *base_offset < 0 { i64::MAX } else { base_offset + records.len() as i64 };
+                match self.acked_ends.get_mut(partition) {
+                    Some(known) => *known = end.max(*known),
+                    None => _ = self.acked_ends.insert(partition.clone(), end),
+                }
             }
             _ => {}
         }

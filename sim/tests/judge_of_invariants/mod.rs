@@ -17,7 +17,7 @@ use reports::{InvariantKind, InvariantOutcome, InvariantStatus};
 use serde_json::Value;
 use sim::runner::{self, Outcome, RunOptions};
 
-use invariant::{Field, Invariant, Subject};
+use invariant::{Condition, Field, Invariant, Subject};
 use moments::Moment;
 
 const DEFAULT_DRAWS: u64 = 64;
@@ -40,11 +40,19 @@ fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> Ruling {
     let is_measured =
         |partition: &i32| moments.iter().any(|moment| holds(invariant, *partition, moment).is_some());
 
+    let good = invariant.kind == InvariantKind::Always;
+    let results =
+        |partition: i32| moments.iter().filter_map(move |moment| holds(invariant, partition, moment));
+    let was_met = partitions.iter().any(|it| results(*it).any(|result| result == good));
+    let ends_in_breach = partitions.iter().any(|it| results(*it).next_back() == Some(!good));
+
     let status = match (invariant.kind, first) {
         _ if !partitions.iter().any(is_measured) => InvariantStatus::NeverMeasured,
         (InvariantKind::Sometimes, Some(_)) => InvariantStatus::Reached,
         (InvariantKind::Sometimes, None) => InvariantStatus::NotReached,
         (_, Some(_)) => InvariantStatus::Broken,
+        (_, None) if !was_met => InvariantStatus::NeverMeasured,
+        (_, None) if ends_in_breach => InvariantStatus::Undecided,
         (_, None) => InvariantStatus::Held,
     };
     (status, first)
@@ -75,7 +83,12 @@ fn first_decision(invariant: &Invariant, partition: i32, moments: &[Moment<'_>],
 /// One field that fails decides a condition, even if another has no measurement.
 fn holds(invariant: &Invariant, partition: i32, moment: &Moment<'_>) -> Option<bool> {
     let results =
-        invariant.conditions.iter().map(|(field, it)| Some(it.accepts(moment.measure(*field, partition)?)));
+        invariant.conditions.iter().map(|(field, it)| match (moment.measure(*field, partition), field, it) {
+            (Some(found), ..) => Some(it.accepts(found)),
+            (None, Field::Lag, Condition::AtMost(bound)) => (moment.known_lag()? > *bound).then_some(false),
+            (None, Field::Lag, Condition::AtLeast(bound)) => (moment.known_lag()? >= *bound).then_some(true),
+            (None, ..) => None,
+        });
     let results: Vec<Option<bool>> = results.collect();
     if results.contains(&Some(false)) { Some(false) } else { (!results.contains(&None)).then_some(true) }
 }

@@ -102,6 +102,12 @@ impl<'a> Moment<'a> {
         }
     }
 
+    /// Returns the group's lag in the partitions that have a running leader.
+    pub fn known_lag(&self) -> Option<i64> {
+        self.measure(Field::State, 0)?;
+        Some(self.partitions.values().filter_map(|it| Some((it.high_watermark? - it.committed).max(0))).sum())
+    }
+
     /// Returns `None` if there is nothing to measure. The fields of the group ignore `partition`.
     pub fn measure(&self, field: Field, partition: i32) -> Option<Measurement<'a>> {
         let own = &self.partitions[&partition];

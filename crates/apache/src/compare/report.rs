@@ -191,6 +191,7 @@ impl Outcomes {
 
     fn add_invariant(&mut self, invariant: &InvariantReport) {
         let InvariantReport {
+            must_break: _,
             name,
             outcome: _,
             // These repeat the scenario.
@@ -211,6 +212,7 @@ impl Outcomes {
             InvariantStatus::Held => "held",
             InvariantStatus::Broken => "broken",
             InvariantStatus::NeverMeasured => "never measured",
+            InvariantStatus::Undecided => "undecided",
             InvariantStatus::Reached => "reached",
             InvariantStatus::NotReached => "not reached",
         };

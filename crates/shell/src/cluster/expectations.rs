@@ -102,9 +102,14 @@ fn partitions(view: &SimView<'_>, topic: &str) -> Vec<Value> {
 
 fn group(view: &SimView<'_>, name: &str) -> Option<Value> {
     let known = view.group(name).ok()?;
+    let has_lag = !known.committed.is_empty() || !view.runner.scenario.topics_of_group(name).is_empty();
     let name = view.runner.scenario.cluster.qualify(name);
+    if known.state == "Dead" && !has_lag {
+        return Some(json!({ "group": name, "state": known.state }));
+    }
+
     let mut expect = json!({ "group": name, "members": known.members });
-    if let Some(lag) = known.lag {
+    if let Some(lag) = known.lag.filter(|_| has_lag) {
         expect["lag"] = lag.into();
     }
     Some(expect)

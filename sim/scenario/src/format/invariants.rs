@@ -1,13 +1,13 @@
 //! The key `invariants`: conditions on a whole run.
 
 use super::condition::schema::CONDITION;
-use super::condition::{Condition, Test, Usage, condition};
+use super::condition::{Condition, FieldCheck, Input, Subject, Test, Usage, condition};
 use super::names::Names;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt};
 use crate::syntax::tree::Tree;
-use crate::{Duration, InvariantKind};
+use crate::{Duration, InvariantKind, Target};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invariant {
@@ -82,7 +82,7 @@ fn invariant(tree: &Tree, names: &mut Names<'_>) -> Result<Invariant, Diagnostic
     let condition = condition(value, Usage::DuringRun, names)?;
     check_event(&condition, kind, value)?;
     if let Some(grace) = tree.field("grace") {
-        check_grace(kind, value, grace)?;
+        check_grace(&condition, kind, grace)?;
     }
     let grace = tree.optional("grace", read::duration)?;
 
@@ -102,6 +102,15 @@ fn invariant(tree: &Tree, names: &mut Names<'_>) -> Result<Invariant, Diagnostic
 
 /// An event lasts no time. So it cannot be there at every moment, and its absence at some moment says nothing.
 fn check_event(condition: &Condition, kind: InvariantKind, value: &Tree) -> Result<(), Diagnostic> {
+    // The event with which a node resigns would come from a node that no longer has the role.
+    if let Subject::Node(role) = &condition.subject
+        && !matches!(role, Target::Name(_) | Target::Rack(_))
+        && condition.depends_on(Input::Events)
+    {
+        let text = format!("{role} changes during a run, so this invariant could miss an event");
+        return Err(value.required("node")?.error(text).help("name a node, or leave out \"node\""));
+    }
+
     for (atom, is_negated) in condition.atoms() {
         if let Test::Event(event, _) = atom
             && is_negated != (kind == InvariantKind::Always)
@@ -115,11 +124,18 @@ fn check_event(condition: &Condition, kind: InvariantKind, value: &Tree) -> Resu
     Ok(())
 }
 
-fn check_grace(kind: InvariantKind, value: &Tree, grace: &Tree) -> Result<(), Diagnostic> {
+fn check_grace(condition: &Condition, kind: InvariantKind, grace: &Tree) -> Result<(), Diagnostic> {
+    let stays_broken = |check: &FieldCheck| match kind {
+        InvariantKind::Never => check.negated().can_only_fail(),
+        _ => check.can_only_fail(),
+    };
+
     let problem = if kind == InvariantKind::Sometimes {
         "\"grace\" applies only to \"always\" and \"never\""
-    } else if value.field("event").is_some() {
+    } else if condition.depends_on(Input::Events) {
         "an event lasts no time, so \"grace\" would allow every event"
+    } else if condition.checks.iter().all(stays_broken) {
+        "this field covers the run so far, so a breach never ends, and \"grace\" could only hide it"
     } else {
         return Ok(());
     };

@@ -112,11 +112,18 @@ impl Goal {
             return goal(Some(best), None);
         }
         let broken_guarantee = report.violations.iter().find(|v| v.guaranteed && v.invariant().is_none());
+        // The first one may be required by the scenario, while another event fails the run.
+        let is_about_first_guarantee = |index: usize| {
+            let event = report.violations[index].primary(&report.violations);
+            broken_guarantee.is_some_and(|first| first.primary(&report.violations) == event)
+        };
         match verdict {
             Verdict::Crash => goal(None, report.reason.as_deref().map(mask_numbers)),
             Verdict::Violation => match &run.mismatch {
                 Some(Mismatch::Unexpected(index))
-                    if !report.violations[*index].guaranteed || report.deciding_invariant().is_some() =>
+                    if !report.violations[*index].guaranteed
+                        || report.deciding_invariant().is_some()
+                        || !is_about_first_guarantee(*index) =>
                 {
                     goal(Some(&report.violations[*index]), None)
                 }

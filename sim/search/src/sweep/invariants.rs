@@ -155,6 +155,9 @@ impl InvariantTally {
         // A run stops watching a `sometimes` that it has reached, so its values say nothing.
         let has_margins = self.kind != InvariantKind::Sometimes || self.is_unreached();
         let mut details: Vec<String> = closest.filter(|_| has_margins).collect();
+        if self.count(InvariantStatus::Undecided) > 0 {
+            details.push(format!("undecided in {}", counted(self.count(InvariantStatus::Undecided), "run")));
+        }
         if self.runs_with_gaps > 0 {
             details.push(format!("at times not measured in {}", counted(self.runs_with_gaps, "run")));
         }

@@ -557,13 +557,22 @@ pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
         (Verdict::Violation, Some(checker)) => checker.clone(),
         (verdict, _) => verdict.name().to_owned(),
     };
+
+    // A step that fails later decides the verdict, but the invariant may be its cause.
+    let mut detail = summary.reason.clone();
+    for broken in summary.invariants.iter().filter(|it| it.outcome == reports::InvariantStatus::Broken) {
+        if invariant != Some(invariant_title(&broken.name, 0)) {
+            detail += &format!("\n{} is broken too", invariant_title(&broken.name, broken.line));
+        }
+    }
+
     Failure {
         error: matches!(summary.verdict, Verdict::Crash | Verdict::Nondeterministic),
         file: None,
         line: summary.source_line,
         message: format!("seed {}: {}", summary.seed, invariant.as_ref().unwrap_or(&rule)),
         rule,
-        detail: summary.reason.clone(),
+        detail,
         reproduce: plan.reproduce(summary.seed, summary.case),
     }
 }

@@ -65,6 +65,7 @@ impl WatchedClosure {
             condition: "a closure".to_owned(),
             line: 0,
             outcome: self.outcome.clone(),
+            must_break: false,
             closest: Vec::new(),
             grace_seconds: None,
             longest_breach_seconds: 0.0,

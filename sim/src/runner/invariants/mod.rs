@@ -24,6 +24,7 @@ pub(super) struct Invariants {
     closures: Vec<WatchedClosure>,
     /// True from time 0 until the run has ended, if there is any invariant.
     is_active: bool,
+    have_steps_ended: bool,
 }
 
 impl Invariants {
@@ -119,6 +120,7 @@ impl ScenarioRunner {
             |it, runner| it.examine(runner, probe, Look::Last),
         );
         self.invariants.closures.iter_mut().for_each(WatchedClosure::end);
+        self.invariants.have_steps_ended = true;
     }
 
     /// Ends all invariants, once the ledgers are closed.
@@ -163,7 +165,19 @@ impl ScenarioRunner {
 
     pub(super) fn invariant_reports(&self) -> Vec<InvariantReport> {
         let stated = self.invariants.stated.iter().map(|invariant| invariant.report(&self.observer));
-        stated.chain(self.invariants.closures.iter().map(WatchedClosure::report)).collect()
+        let mut reports: Vec<_> =
+            stated.chain(self.invariants.closures.iter().map(WatchedClosure::report)).collect();
+
+        let required = self.scenario.finally.violations.as_ref().map_or(&[][..], |it| it.required());
+        for report in &mut reports {
+            report.must_break =
+                required.iter().any(|it| it.name == report.name || it.name == reports::INVARIANT);
+            if report.outcome == InvariantOutcome::Held && !self.invariants.have_steps_ended {
+                report.outcome =
+                    InvariantOutcome::Undecided { reason: "the run ended before its steps did".to_owned() };
+            }
+        }
+        reports
     }
 
     /// Describes the first invariant that has checked nothing.

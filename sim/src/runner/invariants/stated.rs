@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use history::outage::Awaited;
 use reports::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side};
 use scenario::condition::{EventSource, FigureUnit, Input, Test};
 use scenario::{ClusterId, Condition, Invariant, Subject};
@@ -29,6 +30,8 @@ pub(super) struct WatchedInvariant {
     watch: Watch,
     outcome: InvariantOutcome,
     is_watched: bool,
+    /// True once a member has done as the invariant says.
+    was_met: bool,
     /// The start of each open breach.
     breaches: BTreeMap<Member, u64>,
     longest_breach: u64,
@@ -59,6 +62,7 @@ impl WatchedInvariant {
             watch: Watch::new(condition, Purpose::Invariant),
             outcome: InvariantOutcome::NeverMeasured { reason: String::new() },
             is_watched: true,
+            was_met: false,
             breaches: BTreeMap::new(),
             longest_breach: 0,
             deadline: None,
@@ -125,6 +129,18 @@ impl WatchedInvariant {
             if matches!(self.outcome, InvariantOutcome::NeverMeasured { .. }) {
                 let reason = self.why_unmeasured(&probe.view(runner), now);
                 self.outcome = InvariantOutcome::NeverMeasured { reason };
+            } else if let Some(since) = self.breaches.values().min() {
+                let since = runner.observer.seconds(SimTime(*since));
+                let reason = format!(
+                    "the steps ended within the grace of a breach that began at {since:.1} s; add a wait"
+                );
+                // An invariant that has spent its whole time in its grace has checked nothing.
+                self.outcome = match self.was_met {
+                    true => InvariantOutcome::Undecided { reason },
+                    false => InvariantOutcome::NeverMeasured {
+                        reason: format!("it held at no moment, and {reason}"),
+                    },
+                };
             }
             self.end(now);
         }
@@ -167,6 +183,7 @@ impl WatchedInvariant {
             return;
         }
 
+        self.was_met |= self.has_member_with(self.sought().negated());
         self.update_breaches(now);
         // The grace may be none, or have ended while nothing was measured.
         let has_no_grace = self.grace() == 0;
@@ -225,7 +242,7 @@ impl WatchedInvariant {
         if truth != self.sought() {
             found = format!("{found} only at {:.3} s", runner.observer.seconds(probe.now()));
         }
-        let awaited = awaited_by(&self.wanted_of(member), &probe.view(runner));
+        let awaited = self.awaited(&probe.view(runner), member);
         let causes = runner.causes_of(probe, &awaited);
 
         let since_seconds = runner.observer.seconds(SimTime(since));
@@ -246,16 +263,25 @@ impl WatchedInvariant {
         self.end(at);
     }
 
-    /// Returns the expectation that a member in breach does not meet.
-    fn wanted_of(&self, member: &Member) -> Condition {
+    /// Returns the states for lack of which a member is in breach.
+    fn awaited(&self, view: &dyn View, member: &Member) -> Vec<Awaited> {
         let mut wanted = self.condition().clone();
         if let Member::Partition((topic, index)) = member {
             wanted.subject = Subject::Partition(topic.clone(), *index);
         }
         if self.stated.kind == InvariantKind::Never {
-            wanted.checks.iter_mut().for_each(|check| check.test = Test::Not(Box::new(check.test.clone())));
+            wanted.checks.iter_mut().for_each(|check| *check = check.negated());
         }
-        wanted
+
+        let mut awaited = awaited_by(&wanted, view);
+        // Any one replica could mend an ISR that is too small, but it took all of them to break it.
+        if let [Awaited::InSync(at, ids)] = &mut awaited[..]
+            && wanted.atoms().iter().all(|(atom, _)| matches!(atom, Test::Number(..)))
+            && let Some(state) = view.partition(&at.topic, at.partition)
+        {
+            *ids = state.replicas.into_iter().filter(|id| !state.isr.contains(id)).collect();
+        }
+        awaited
     }
 
     fn describe(&mut self, view: &dyn View, member: &Member, now: u64) -> (Truth, String) {
@@ -292,6 +318,7 @@ impl WatchedInvariant {
             condition: self.stated.condition.to_string(),
             line: self.stated.line,
             outcome: self.outcome.clone(),
+            must_break: false,
             closest: self.closest(observer),
             grace_seconds: self.stated.grace.map(|grace| seconds(grace.0)),
             longest_breach_seconds: seconds(self.longest_breach),

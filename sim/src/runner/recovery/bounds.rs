@@ -174,7 +174,13 @@ impl<'a> LivenessBounds<'a> {
 
     /// Returns the time in which a coordinator aborts an abandoned transaction.
     fn abort_ms(&self) -> u64 {
-        self.longest(|_| true, "transaction.timeout.ms")
+        // The settings of programs and commands are not known, but the coordinator limits them.
+        let sets_timeout = |words: &[String]| words.iter().any(|word| word.contains("transaction"));
+        let is_unknown =
+            self.scenario.programs().next().is_some() || self.scenario.any_command(&sets_timeout);
+        let of_others = if is_unknown { self.node_setting("transaction.max.timeout.ms") } else { 0 };
+
+        self.longest(|_| true, "transaction.timeout.ms").max(of_others)
             + self.node_setting("transaction.abort.timed.out.transaction.cleanup.interval.ms")
     }
 

@@ -15,6 +15,7 @@ pub mod bounds;
 pub mod damage;
 pub mod exemptions;
 pub(super) mod overdue;
+mod overtaken;
 pub(super) mod pending;
 mod progress;
 pub(super) mod readers;
@@ -126,6 +127,7 @@ impl ScenarioRunner {
         let mut pending = self.pending_after(sim, SETTLING_TIME).await?;
         let Some(first) = pending.first().map(|reason| reason.text.clone()) else { return Ok(pending) };
 
+        let readers = overtaken::LateReaders::of(&pending, &SimView { runner: self, world: sim.world() });
         let mut progress = RecoveryProgress::default();
         self.observer.outages.history.is_recovery_slow = true;
         while !pending.is_empty() && progress.advances_to(&pending) {
@@ -134,7 +136,12 @@ impl ScenarioRunner {
         }
         self.observer.outages.history.is_recovery_slow = false;
 
-        if has_converged(self, sim.world()) {
+        let overtaken = readers.overtaken(&SimView { runner: self, world: sim.world() });
+        self.recovery_warnings
+            .extend(overtaken.iter().map(|reason| self.scenario.cluster.label(&reason.text)));
+        pending.extend(overtaken);
+
+        if pending.is_empty() && has_converged(self, sim.world()) {
             let took = whole_seconds(sim.now().since(began));
             let text = format!("recovered only after {took} (pending after {SETTLING_TIME}: {first})");
             self.observer.add_entry(sim.now(), "cluster", self.scenario.cluster.label(&text), Tone::Bad);

@@ -134,7 +134,10 @@ impl ScenarioRunner {
             let subject = format!("the background command of step {step} ({})", command.words[0]);
             let console = self.observer.consoles.get(proc);
             let (stdout, stderr) = console.map_or(("", ""), |console| (&console.stdout, &console.stderr));
-            let exit = probe.exit_code(*proc);
+            // To be ended by `stop` is no failure.
+            let exit = probe
+                .exit_code(*proc)
+                .map(|code| if (code, command.exit) == (TERMINATED, Some(0)) { 0 } else { code });
             check_patterns(command, stdout, stderr)
                 .and_then(|()| command.exit.map_or(Ok(()), |expected| check_exit(exit, expected)))
                 .map_err(|error| RunFailure::in_verb(&subject, error))?;

@@ -119,6 +119,12 @@ impl World {
         &self.traffic
     }
 
+    /// Returns the events that a busy node will emit when its work is done. Its state includes them already.
+    pub fn unreported_events(&self, node: ProcId) -> impl Iterator<Item = &Event> {
+        let outputs = self.procs[node.0 as usize].out.items.iter();
+        outputs.filter_map(|output| if let Output::Event(event) = output { Some(event) } else { None })
+    }
+
     /// Marks the pending traffic as consumed.
     pub fn clear_traffic(&mut self) {
         self.traffic.source = None;

@@ -89,8 +89,16 @@ impl Diagnosis<'_> {
     /// Explains a replica that is not in the ISR.
     fn out_of_sync(&self, at: &TopicPartition, id: i32) -> Option<Chain> {
         let proc = self.node_proc(id)?;
+        // At the instant at which a leader is fenced, its successor does not lead yet. That is not why it is out.
+        let is_leader_serving = self
+            .partition_state(at)
+            .and_then(|state| self.node_proc(state.leader))
+            .is_some_and(|leader| self.not_serving(leader).is_none());
         let reason = (self.not_serving(proc))
-            .or_else(|| self.unavailable(at))
+            .or_else(|| {
+                let unavailable = self.unavailable(at)?;
+                Some(self.not_eligible(id).filter(|_| is_leader_serving).unwrap_or(unavailable))
+            })
             .or_else(|| self.follower(at, id).and_then(|(leader, it)| self.not_rejoining(at, leader, &it)))
             .or_else(|| self.not_eligible(id));
 

@@ -70,6 +70,10 @@ pub struct FieldCheck {
 }
 
 impl FieldCheck {
+    pub fn negated(&self) -> FieldCheck {
+        FieldCheck { field: self.field, test: Test::Not(Box::new(self.test.clone())) }
+    }
+
     /// Returns true for an empty text, or an empty list of what is required.
     pub(crate) fn names_no_value(&self) -> bool {
         self.test.atoms().into_iter().all(|(atom, _)| match atom {

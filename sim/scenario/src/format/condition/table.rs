@@ -110,7 +110,8 @@ pub enum Input {
     Output,
     /// The clock, since a window slides or a wait grows.
     Time,
-    /// The contents of all logs, which are expensive to read. A finding counts as a change of them.
+    /// The contents of all logs, which are expensive to read. A finding counts as a change of them, and so does a new
+    /// leader that may lack acknowledged records.
     WholeLogs,
 }
 

@@ -216,8 +216,10 @@ fn check_topic(cluster: &Cluster, topic: &Topic, config: Option<&Tree>, warnings
     let replicas = topic.replication_factor;
     let min_isr = topic.config.get("min.insync.replicas").and_then(|min| min.parse::<i16>().ok());
     if let Some(min_isr) = min_isr.filter(|min_isr| *min_isr > replicas) {
-        let reason =
-            format!("Kafka uses {replicas}, the replication factor of {}, in place of {min_isr}", topic.name);
+        let reason = format!(
+            "Kafka uses {replicas}, the replication factor of {}, in place of {min_isr}. Write {replicas}, or add replicas",
+            topic.name
+        );
         warnings.of_key(config, "min.insync.replicas", reason);
     }
 }

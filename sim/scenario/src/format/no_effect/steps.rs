@@ -24,6 +24,8 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
             Verb::Wait(range) if range.high.0 == 0 => Some("no time passes"),
             Verb::Repeat(_) if is_empty_repeat() => Some("it has no steps"),
             Verb::Type(typed) if typed.text.is_empty() && !typed.end_of_input => Some("its text is empty"),
+            // The step that restores it may belong to another variant.
+            Verb::Snapshot(_) if root.field("variants").is_some() => None,
             Verb::Snapshot(snapshot) if !is_restored(&snapshot.name) => Some("no step restores it"),
             Verb::Intercept(intercept) => match intercept.action {
                 Action::Delay { by: Nanos(0), .. }

@@ -7,6 +7,11 @@ use world::SimTime;
 use super::Evaluator;
 use crate::observer::stats::{ClientStats, LastError};
 
+/// Finding a message behind more than this many others at each tick would make an outage cost its square. Its wait is
+/// beyond the limit anyway, so it is only found again when it may have grown by this share.
+const SHORT_BACKLOG: usize = 256;
+const LONG_WAIT_PRECISION: f64 = 0.01;
+
 impl<'a> Evaluator<'a> {
     /// Returns the statistics of a client that has been started. One that has never run has had no trouble, which says
     /// nothing unless the condition also asks that it has done nothing.
@@ -106,7 +111,9 @@ impl<'a> Evaluator<'a> {
         let stats = self.stats()?;
         let now = self.now;
         let waiting = self.runner.observer.clients.waiting(self.name());
-        let overdue: u64 = bounds.high.map_or(0, |ms| {
+        // Below `not` or `never`, a lower bound is the limit.
+        let limit = bounds.high.or(bounds.low.filter(|_| self.is_negated || self.is_invariant));
+        let overdue: u64 = limit.map_or(0, |ms| {
             let created_before = now.saturating_sub((ms * 1e6) as u64);
             waiting.clone().map(|messages| messages.count_before(created_before)).sum()
         });
@@ -124,10 +131,11 @@ impl<'a> Evaluator<'a> {
         let ms = if rank <= acked.total() {
             f64::from(acked.at_rank(rank)) / 1e3
         } else {
-            let older = (total - rank) as usize;
-            let mut times: Vec<u64> =
-                waiting.flat_map(|messages| messages.creation_times().take(older + 1)).collect();
-            (now - *times.select_nth_unstable(older).1) as f64 / 1e6
+            self.long_wait(
+                quantile,
+                (total - rank) as usize,
+                limit.expect("only a limit makes messages overdue"),
+            )
         };
 
         self.note(|| match overdue {
@@ -138,6 +146,23 @@ impl<'a> Evaluator<'a> {
             ),
         });
         Some(ms)
+    }
+
+    /// Returns the milliseconds for which the message after the `older` oldest has waited, which is more than `limit`.
+    fn long_wait(&mut self, quantile: Quantile, older: usize, limit: f64) -> f64 {
+        let is_costly = older > SHORT_BACKLOG && !self.is_describing();
+        let (known_ms, known_at) = self.memo.long_waits[quantile as usize];
+        let age_ms = self.now.saturating_sub(known_at) as f64 / 1e6;
+        if is_costly && known_ms > limit && age_ms < LONG_WAIT_PRECISION * known_ms {
+            return known_ms;
+        }
+
+        let waiting = self.runner.observer.clients.waiting(self.name());
+        let mut times: Vec<u64> =
+            waiting.flat_map(|messages| messages.creation_times().take(older + 1)).collect();
+        let ms = (self.now - *times.select_nth_unstable(older).1) as f64 / 1e6;
+        self.memo.long_waits[quantile as usize] = (ms, self.now);
+        ms
     }
 
     /// A run keeps the windows that its file names. A step that is added later can ask for more.

@@ -47,6 +47,8 @@ pub(super) struct Evaluator<'a> {
     pub now: u64,
     /// An invariant sees only new events, and its windows may span steps.
     pub is_invariant: bool,
+    /// True below a `not`.
+    pub is_negated: bool,
     /// Replaces the state of the partition.
     pub assumed_state: Option<&'a PartitionState>,
     /// The field that is being checked.
@@ -65,6 +67,7 @@ impl<'a> Evaluator<'a> {
             memo,
             now: view.now(),
             is_invariant: false,
+            is_negated: false,
             assumed_state: None,
             field: condition.checks[0].field,
             notes: None,
@@ -122,7 +125,12 @@ impl<'a> Evaluator<'a> {
         }
 
         let holds = match test {
-            Test::Not(inner) => return self.test(inner, member).negated(),
+            Test::Not(inner) => {
+                self.is_negated = !self.is_negated;
+                let truth = self.test(inner, member);
+                self.is_negated = !self.is_negated;
+                return truth.negated();
+            }
             Test::All(parts) => {
                 return parts.iter().map(|it| self.test(it, member)).fold(Truth::Holds, Truth::min);
             }
@@ -142,7 +150,7 @@ impl<'a> Evaluator<'a> {
             Test::Nodes(list, rule, nodes) => self.compare_nodes(*list, *rule, nodes, member),
             Test::Name(Named::LastError, name) => self.last_error().map(|found| found == *name),
             Test::Name(Named::GroupState, name) => self.has_group_state(name),
-            Test::Name(Named::NodeState, name) => Some(self.node_state(member) == *name),
+            Test::Name(Named::NodeState, name) => self.has_node_state(member, name),
             Test::SameLog => self.same_log(member),
             Test::Printed(text) => self.has_printed(text),
             Test::Assigned(lists) => self.is_assigned(lists),
@@ -163,7 +171,7 @@ impl<'a> Evaluator<'a> {
             Figure::Rate(of, over) => self.rate(*of, *over),
             Figure::Latency(quantile, over) => self.latency(*quantile, *over, bounds),
             Figure::LongestOutage => self.longest_outage(),
-            Figure::Group(figure) => self.group_figure(*figure),
+            Figure::Group(figure) => self.group_figure(*figure, bounds),
             Figure::CommittedOffset(partition) => self.committed_offset(partition.as_ref()),
             Figure::QuorumEpoch => self.quorum_epoch(),
             Figure::QuorumLag => self.quorum_lag(),
@@ -218,6 +226,17 @@ impl<'a> Evaluator<'a> {
                 Ok(selected) => ids.extend(selected),
                 Err(error) => return self.missing(|| error.to_string()),
             }
+        }
+
+        // A controller is in no ISR, and a broker leads no quorum, whatever happens.
+        let is_quorum = matches!(self.condition.subject, Subject::Quorum);
+        let nodes = &self.runner.scenario.cluster.nodes;
+        let lacks_role = |id: &i32| {
+            nodes.iter().any(|it| it.id == *id && !if is_quorum { it.controller } else { it.broker })
+        };
+        if !ids.is_empty() && ids.iter().all(lacks_role) {
+            let role = if is_quorum { "controller" } else { "broker" };
+            return self.missing(|| format!("node {} is no {role}", ids[0]));
         }
         Some(ids)
     }

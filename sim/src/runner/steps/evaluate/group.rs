@@ -1,6 +1,6 @@
 //! Measures a consumer group.
 
-use scenario::condition::{GroupFigure, Named, Test};
+use scenario::condition::{Bounds, EventFilter, Figure, GroupFigure, Named, Test};
 use scenario::nearest::suggestion;
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
@@ -42,6 +42,24 @@ impl Evaluator<'_> {
 
     fn asks_for_dead_group(&self) -> bool {
         self.condition.checks.iter().any(|check| check.test == Test::Name(Named::GroupState, DEAD))
+            || self.members_saved_by_shell() == Some(0.0)
+    }
+
+    /// Saved shell sessions describe a command's group that has committed nothing as `"members": N, "lag": 0`.
+    /// Returns that N, if this is such an expectation.
+    fn members_saved_by_shell(&self) -> Option<f64> {
+        let [members, lag] = &self.condition.checks[..] else { return None };
+        let Test::Number(Figure::Group(GroupFigure::Members), count) = members.test else { return None };
+
+        let has_form = count.low == count.high
+            && lag.test == Test::Number(Figure::Group(GroupFigure::Lag), Bounds::exactly(0.0));
+        let names_group = |words: &[String]| words.iter().any(|word| word.ends_with(self.name()));
+        count.low.filter(|_| {
+            has_form
+                && !self.is_invariant
+                && !self.is_declared()
+                && self.runner.scenario.any_command(&names_group)
+        })
     }
 
     fn unknown_group<T>(&mut self) -> Option<T> {
@@ -85,7 +103,7 @@ impl Evaluator<'_> {
         Some(holds)
     }
 
-    pub(super) fn group_figure(&mut self, figure: GroupFigure) -> Option<f64> {
+    pub(super) fn group_figure(&mut self, figure: GroupFigure, bounds: Bounds) -> Option<f64> {
         let name = self.name();
         let processing = &self.runner.observer.clients.processing;
         let group = self.group()?;
@@ -93,7 +111,17 @@ impl Evaluator<'_> {
         let count = match figure {
             GroupFigure::Members => Some(group.members.len() as u64),
             GroupFigure::Rebalances => Some(u64::try_from(group.generation).unwrap_or(0)),
-            GroupFigure::Lag => self.lag()?.total().map(i64::unsigned_abs),
+            GroupFigure::Lag if group.committed.is_empty() && self.members_saved_by_shell().is_some() => {
+                Some(0)
+            }
+            GroupFigure::Lag => {
+                let is_invariant = self.is_invariant;
+                let lag = self.lag()?;
+                // One partition without a leader must not hide that the others are already too far behind.
+                let known = lag.sum as f64;
+                let is_beyond = bounds.high.map_or(bounds.accepts(known), |high| known > high);
+                lag.total().or((is_invariant && is_beyond).then_some(lag.sum)).map(i64::unsigned_abs)
+            }
             GroupFigure::Processed => {
                 // For a group that has yet to start, 0 is the plain truth.
                 self.check_own_members().or_else(|| self.is_declared().then_some(()))?;
@@ -148,6 +176,14 @@ impl Evaluator<'_> {
         let describe = |(member, all): (&String, &Vec<String>)| format!("{member}: [{}]", join(all.iter()));
         self.note(|| format!("assigned {}", join(found.iter().map(describe))));
 
+        let has_existed = |name: &&String| {
+            let (topic, index) = name.rsplit_once('-').expect("the parser accepts only partitions");
+            self.has_existed(&EventFilter { topic: topic.to_owned(), partition: index.parse().ok() })
+        };
+        if let Some(unknown) = wanted.values().flatten().find(|name| !has_existed(name)) {
+            return self.missing(|| format!("there is no partition {unknown}"));
+        }
+
         // A misspelled member has no partitions either.
         let runner = self.runner;
         let is_known = |member: &String| {
@@ -193,7 +229,7 @@ impl Lag {
     pub fn measure(view: &(impl View + ?Sized), name: &str, group: &GroupSnapshot) -> Lag {
         let runner = view.runner();
         let mut topics = runner.scenario.topics_of_group(name);
-        let is_foreign = topics.is_empty();
+        let is_foreign = view.has_outside_clients() || topics.is_empty() && group.committed.is_empty();
         let assigned = group.members.iter().flat_map(|(_, partitions)| partitions).filter(|_| is_foreign);
         for partition in assigned.chain(group.committed.keys()) {
             if !topics.contains(&*partition.topic) {

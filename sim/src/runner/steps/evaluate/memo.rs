@@ -18,6 +18,8 @@ pub(super) struct Memo {
     pub same_logs: BTreeMap<i32, bool>,
     /// One for each `Quantile`.
     pub latencies: [RankedLatencies; 3],
+    /// For each `Quantile`: its last value among the waiting messages, and the time of that.
+    pub long_waits: [(f64, u64); 3],
     /// The processes and the group whose outages count.
     pub outage_owners: Option<(Vec<String>, Option<String>)>,
     /// Without a scan, the counts are those of the observer, which are complete at the end of a run.

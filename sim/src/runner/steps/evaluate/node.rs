@@ -27,11 +27,17 @@ impl Evaluator<'_> {
         }
     }
 
-    pub(super) fn node_state(&mut self, member: &Member) -> String {
+    pub(super) fn has_node_state(&mut self, member: &Member, wanted: &str) -> Option<bool> {
         let Member::Node(name) = member else { unreachable!("the parser requires a node beside a state") };
+        if wanted == "fenced"
+            && !self.runner.scenario.all_nodes().any(|node| node.broker && node.name == *name)
+        {
+            return self.missing(|| format!("only a broker can be fenced, and {name} is none"));
+        }
+
         let state = self.view.node_state(name);
         self.note(|| format!("{name} {state}"));
-        state
+        Some(state == wanted)
     }
 
     pub(super) fn has_event(
@@ -89,7 +95,7 @@ impl Evaluator<'_> {
         })
     }
 
-    fn has_existed(&self, filter: &EventFilter) -> bool {
+    pub(super) fn has_existed(&self, filter: &EventFilter) -> bool {
         let observer = &self.runner.observer;
         let key = (filter.topic.clone(), filter.partition.unwrap_or(0));
         self.runner.cluster_ids().any(|id| {

@@ -39,6 +39,11 @@ pub trait View {
         Some(false)
     }
 
+    /// Returns true if clients that the scenario does not know can connect.
+    fn has_outside_clients(&self) -> bool {
+        false
+    }
+
     /// Returns the figures of all topics that mirrors copy. This reads their logs.
     fn mirrors(&self) -> Vec<reports::MirrorReport> {
         Vec::new()

@@ -1,7 +1,10 @@
 //! Keeps the result of a condition up to date, and measures only what may have changed.
 
+use broker_core::coordinator::GROUP_TOPIC;
+use broker_core::event::Event;
 use scenario::condition::{Figure, Input};
 use scenario::{Condition, Subject};
+use wire::TopicPartition;
 
 use super::log_scan::LogScan;
 use super::memo::FigureRange;
@@ -30,6 +33,7 @@ pub(crate) struct Watch {
     inputs: Vec<Input>,
     /// True if a field can change without an event.
     is_polled: bool,
+    reads_brokers: bool,
     reads_logs: bool,
     memo: Memo,
     members: Vec<(Member, Truth)>,
@@ -71,6 +75,9 @@ impl Watch {
         }
         Watch {
             is_polled: inputs.contains(&Input::Time) || inputs.contains(&Input::Nodes),
+            reads_brokers: [Input::Offsets, Input::Replication, Input::Groups]
+                .iter()
+                .any(|it| inputs.contains(it)),
             reads_logs: inputs.contains(&Input::WholeLogs),
             condition,
             purpose,
@@ -118,7 +125,7 @@ impl Watch {
         let is_opaque = probe.world().is_none_or(|world| world.has_observed_nodes());
         self.expires_at = match self.purpose {
             _ if is_opaque => now,
-            Purpose::Wait if self.is_polled => now,
+            Purpose::Wait if self.is_polled || self.reads_brokers => now,
             _ if self.is_polled => (now / POLL_INTERVAL + 1) * POLL_INTERVAL,
             _ => u64::MAX,
         };
@@ -129,14 +136,19 @@ impl Watch {
             cluster: changes.version(Input::Cluster),
             groups: changes.version(Input::Groups),
         };
-        let seen = self.seen.replace(versions).filter(|seen| seen.cluster == versions.cluster && !is_opaque);
-        if seen.is_none_or(|seen| seen.groups != versions.groups) {
+        let moving = self.moving_partitions(runner, probe);
+        let is_known = |seen: &Versions| seen.cluster == versions.cluster && !is_opaque && moving.is_some();
+        let seen = self.seen.replace(versions).filter(is_known);
+        let moving = moving.unwrap_or_default();
+        if seen.is_none_or(|seen| seen.groups != versions.groups)
+            || moving.iter().any(|at| &*at.topic == GROUP_TOPIC)
+        {
             self.memo.group = None;
             self.memo.lag = None;
         }
 
         let has_partitions = matches!(self.condition.subject, Subject::Partition(..) | Subject::Topic(_));
-        let of_moved = seen.and_then(|_| self.follow_moves(&view, has_partitions));
+        let of_moved = seen.and_then(|_| self.follow_moves(&view, &moving, has_partitions));
         if of_moved.is_none() {
             changes.moved_since(&mut self.moved_cursor);
             self.memo.lag = None;
@@ -151,6 +163,33 @@ impl Watch {
             Some(has_changed) if has_partitions => has_changed,
             Some(_) => self.measure_at(&view, now),
         }
+    }
+
+    /// Returns the partitions whose offsets a busy broker has changed, but not reported yet, if the watch is a wait.
+    /// Returns `None` if such a broker has changed more than offsets.
+    fn moving_partitions<'a>(
+        &self,
+        runner: &ScenarioRunner,
+        probe: &'a impl ClusterProbe,
+    ) -> Option<Vec<&'a TopicPartition>> {
+        let mut moving = Vec::new();
+        let Some(world) = probe.world().filter(|_| self.purpose == Purpose::Wait && self.reads_brokers)
+        else {
+            return Some(moving);
+        };
+
+        for event in runner.observer.cluster.nodes.values().flat_map(|node| world.unreported_events(*node)) {
+            match event {
+                Event::RecordsAppended { partition, .. } | Event::HighWatermarkAdvanced { partition, .. } => {
+                    moving.push(partition)
+                }
+                Event::LogFlushed { .. }
+                | Event::MetadataAppended { .. }
+                | Event::MetadataCommitted { .. } => {}
+                _ => return None,
+            }
+        }
+        Some(moving)
     }
 
     /// Measures all members with windows that end at `now`. Returns true if a result has changed.
@@ -187,7 +226,12 @@ impl Watch {
 
     /// Measures the partitions whose offsets have moved. Returns whether the result of a member has changed, or `None`
     /// if too many have moved.
-    fn follow_moves(&mut self, view: &dyn View, has_partitions: bool) -> Option<bool> {
+    fn follow_moves(
+        &mut self,
+        view: &dyn View,
+        moving: &[&TopicPartition],
+        has_partitions: bool,
+    ) -> Option<bool> {
         let moved = view.runner().observer.changes.moved_since(&mut self.moved_cursor);
         if !has_partitions && self.memo.lag.is_none() {
             return Some(false);
@@ -196,7 +240,7 @@ impl Watch {
         let mut has_changed = false;
         let mut previous = None;
         // The replicas of a partition move one after another.
-        for at in moved?.filter(|at| previous.replace(*at) != Some(*at)) {
+        for at in moved?.chain(moving.iter().copied()).filter(|at| previous.replace(*at) != Some(*at)) {
             if let Some(lag) = &mut self.memo.lag {
                 lag.update(view, at);
                 continue;
@@ -266,8 +310,8 @@ impl Watch {
         others.all(|check| evaluator.test(&check.test, &Member::Whole) == Truth::Holds)
     }
 
-    /// Returns a number that grows whenever a scan could have another result. A loss shows as a finding when a leader
-    /// takes over, and a duplicate needs a batch that is sent again.
+    /// Returns a number that grows whenever a scan could have another result. A loss needs a new leader or a
+    /// finding, and a duplicate needs a batch that is sent again.
     fn signs_of_change(&self, runner: &ScenarioRunner) -> u64 {
         if matches!(self.condition.subject, Subject::Group(_) | Subject::Mirror(_)) {
             return self.version(runner);
