@@ -73,6 +73,7 @@ fn an_invariant_without_any_measurement_fails_the_run() {
         json!({ "always": { "group": "absent", "lag": 0 } }),
         json!({ "never": { "topic": "absent", "isr_size": 1 } }),
         json!({ "never": { "node": 1, "event": "BrokerFenced" } }),
+        json!({ "never": { "event": "SegmentRolled" } }),
         json!({ "never": { "node": 101, "state": "fenced" } }),
         json!({ "never": { "topic": "orders", "leader": 101 } }),
         json!({ "always": { "topic": "orders", "isr_size": 7 }, "grace": "1m" }),

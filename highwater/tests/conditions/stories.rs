@@ -93,7 +93,7 @@ fn values(field: &Measurable) -> (Story, Value, Value) {
         (Quorum, "voters") => (Degraded, json!([101]), json!([101, 102, 103])),
         (Quorum, "lag") => above(Degraded, 0),
         (Node, "state") => (Degraded, json!("running"), json!("down")),
-        (Node, "event") => only_in(Busy, "SegmentRolled"),
+        (Node, "event") => only_in(Busy, "SegmentsDeleted"),
         (Mirror, "copied") => above(SuddenFailover, 10),
         (
             Mirror,

@@ -19,14 +19,13 @@ pub enum EventSource {
 }
 
 /// A source, whether its events are about a partition, and their names.
-const EVENTS: [(EventSource, bool, &[&str]); 7] = [
+const EVENTS: [(EventSource, bool, &[&str]); 6] = [
     (
         EventSource::AnyNode,
         false,
         &[
             "Started",
             "ConnectionRefused",
-            "LogDirOffline",
             "RaftRoleChanged",
             "MetadataTruncated",
             "VotersChanged",
@@ -35,17 +34,24 @@ const EVENTS: [(EventSource, bool, &[&str]); 7] = [
             "ClientThrottled",
             "AuthorizationDenied",
             "Warning",
+        ],
+    ),
+    (
+        EventSource::Broker,
+        false,
+        &[
             "RecoveryStarted",
             "ControlledShutdownStarted",
             "ControlledShutdownCompleted",
+            "LogDirOffline",
+            "TransactionStateChanged",
         ],
     ),
-    (EventSource::AnyNode, true, &["LogRecovered"]),
-    (EventSource::Broker, false, &["TransactionStateChanged"]),
     (
         EventSource::Broker,
         true,
         &[
+            "LogRecovered",
             "LogMoveStarted",
             "LogMoved",
             "BecameLeader",
@@ -100,6 +106,9 @@ const EVENTS: [(EventSource, bool, &[&str]); 7] = [
 ];
 
 impl NodeEventKind {
+    /// The event that is derived from the files of Apache Kafka's nodes, and that Highwater's own nodes do not emit.
+    pub const ONLY_OF_KAFKA: &str = "SegmentRolled";
+
     pub fn all() -> impl Iterator<Item = NodeEventKind> {
         EVENTS.into_iter().flat_map(|(source, has_partition, names)| {
             names.iter().map(move |name| NodeEventKind { name, source, has_partition })

@@ -47,6 +47,10 @@ impl Evaluator<'_> {
         member: &Member,
     ) -> Option<bool> {
         let runner = self.runner;
+        if kind.name == NodeEventKind::ONLY_OF_KAFKA && runner.scenario.observed_nodes.is_none() {
+            return self.missing(|| format!("only Apache Kafka's nodes report {}", kind.name));
+        }
+
         let only = if let Member::Node(name) = member { Some(name.as_str()) } else { None };
         if let Some(name) = only {
             self.check_can_report(name, kind)?;
