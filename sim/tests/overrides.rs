@@ -15,7 +15,7 @@ fn file() -> ScenarioFile {
         },
         "topics": [
             { "name": "plain" },
-            { "name": "own", "partitions": 2, "config": { "retention.ms": 1000, "min.insync.replicas": 2 } },
+            { "name": "own", "partitions": 2, "replication_factor": 2, "config": { "retention.ms": 1000, "min.insync.replicas": 2 } },
         ],
         "clients": {
             "shop": { "producer": { "topic": "plain" } },

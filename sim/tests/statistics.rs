@@ -45,10 +45,12 @@ fn a_rate_is_measured_as_soon_as_its_window_fits() {
         json!([
             { "wait": "3s" },
             { "expect": rate(json!({ "at_least": 45, "over": "2s" })) },
+            { "expect": { "client": "shop", "latency": { "max": "500ms" } } },
             { "kill": "broker-2" },
             { "wait": "3s" },
             { "expect": rate(json!({ "at_most": 0, "over": "2s" })), "for": "10s" },
-            { "expect": { "client": "shop", "latency": { "max": "500ms" } } },
+            // The messages since the kill still wait.
+            { "expect": { "client": "shop", "latency": { "max": { "not": "12s" } } } },
         ]),
     ));
 }

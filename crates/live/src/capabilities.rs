@@ -50,6 +50,7 @@ impl Capabilities for NodeKind {
             ThreadDelays => "only the simulator schedules a program's threads",
             LivenessProbes => "liveness probes run only in the simulator",
             ResultCommands => "on this machine's network, a results command could reach a real database",
+            NodeCheckers => "this checker looks into the nodes, and so runs only in the simulator",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",

@@ -164,7 +164,7 @@ pub(crate) enum Concern {
 }
 
 impl Checker {
-    pub(crate) fn named(name: &str) -> Option<Checker> {
+    pub fn named(name: &str) -> Option<Checker> {
         Checker::ALL.iter().copied().find(|checker| checker.name() == name)
     }
 

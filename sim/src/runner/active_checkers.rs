@@ -40,24 +40,24 @@ impl ScenarioRunner {
             | MonotonicEpoch
             | SyncedSurvivesPowerLoss
             | RecoveryKeepsPromised
-            | CleanMarkHoldsOnce => sees_nodes && has_partitions,
+            | CleanMarkHoldsOnce => has_partitions,
             ElectionSafety
             | OneVotePerEpoch
             | OwnEpochFirst
             | MetadataLogMatching
             | FlushedBeforeCounted
-            | CommittedMetadataNeverLost => sees_nodes,
-            PreVoteBeforeVote => sees_nodes && scenario.clusters().any(|it| it.release.has_pre_vote),
-            AuthorizedAccess => sees_nodes && scenario.clusters().any(|it| it.security.is_some()),
-            ContiguousSequences | NoZombieWrites => sees_nodes && has_writes,
-            ConsistentRead => sees_nodes && has_reads,
+            | CommittedMetadataNeverLost => true,
+            PreVoteBeforeVote => scenario.clusters().any(|it| it.release.has_pre_vote),
+            AuthorizedAccess => scenario.clusters().any(|it| it.security.is_some()),
+            ContiguousSequences | NoZombieWrites => has_writes,
+            ConsistentRead => has_reads,
             InconsistentOffsets | Duplicate | LostWrite | Unseen | NonmonotonicSend => has_writes,
             PollSkip | NonmonotonicPoll | IntPollSkip | IntNonmonotonicPoll => has_reads,
             SingleOwnerPerGeneration => !report.groups.is_empty(),
-            CommittedOffsetMonotonic => sees_nodes && !report.groups.is_empty(),
+            CommittedOffsetMonotonic => !report.groups.is_empty(),
             AbortedRead | ReadCommitted | TornTransaction => has_transactions,
             ExactlyOnce | PrecommittedRead => has_transactions && has_copier,
-            HangingTransaction => sees_nodes && has_transactions,
+            HangingTransaction => has_transactions,
             MirrorSkip | MirrorReorder | MirrorDuplicate | MirrorOffsetTooHigh => !report.mirrors.is_empty(),
             AbortedInput | NoProgress => deliveries().next().is_some(),
             MissingResult => deliveries().any(|it| it.guarantee != Guarantee::AtMostOnce),
@@ -74,6 +74,37 @@ impl ScenarioRunner {
 
         let built_in =
             Checker::ALL.iter().filter(|it| **it != Invariant && !scenario.skipped_checkers().contains(it));
-        built_in.filter(|it| is_active(it) || has_fired(it)).map(|checker| checker.name()).collect()
+        built_in
+            .filter(|it| is_active(it) && (sees_nodes || !needs_nodes(**it)) || has_fired(it))
+            .map(|checker| checker.name())
+            .collect()
     }
+}
+
+/// Returns true if a checker looks into the nodes, which real nodes do not allow. The others judge what clients see.
+pub(super) fn needs_nodes(checker: Checker) -> bool {
+    use Checker::*;
+    Checker::NEED_INNER_STATE.contains(&checker)
+        || matches!(
+            checker,
+            LogMatching
+                | LeaderCompleteness
+                | NoCommittedRecordLost
+                | StrongIsr
+                | LeaderInIsr
+                | EligibleIsr
+                | LeaderCandidateCompleteness
+                | SingleLeaderPerEpoch
+                | MonotonicEpoch
+                | RecoveryKeepsPromised
+                | ElectionSafety
+                | OneVotePerEpoch
+                | MetadataLogMatching
+                | CommittedMetadataNeverLost
+                | ContiguousSequences
+                | NoZombieWrites
+                | ConsistentRead
+                | CommittedOffsetMonotonic
+                | HangingTransaction
+        )
 }

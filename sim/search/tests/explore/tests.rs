@@ -24,7 +24,10 @@ fn generation_is_deterministic_and_yields_a_valid_file() {
         assert_eq!(generated.document, generate(seed).document);
         let text = write::text(&generated.document);
         let file = parse(format!("{}.json", name(seed)).as_ref(), text.clone()).unwrap();
-        assert_eq!(file.variant(None).unwrap(), generated.scenario);
+        // Only a file that a user may have written gets warnings about its lines.
+        let loaded =
+            Scenario { is_generated: true, override_warnings: Vec::new(), ..file.variant(None).unwrap() };
+        assert_eq!(loaded, generated.scenario);
     }
     assert_ne!(generate(1).document, generate(2).document);
 }

@@ -82,6 +82,8 @@ pub enum Capability {
     InnerNodeEvents,
     /// Expectations on [`Scenario::skipped_checkers`].
     InnerCheckers,
+    /// Conditions on the checkers of replicas, coordinators and the quorum.
+    NodeCheckers,
     Outages,
     /// Distinguishing records that retention deleted from those that `kafka-delete-records` deleted.
     DeletionCauses,
@@ -371,7 +373,12 @@ impl Check<'_> {
         }
 
         condition.atoms().into_iter().try_for_each(|(atom, _)| match atom {
-            Test::Violation(name) => self.checker(name, origin),
+            Test::Violation(name) => {
+                if scenario::Checker::named(name).is_some_and(crate::runner::active_checkers::needs_nodes) {
+                    self.require(Capability::NodeCheckers, origin, name)?;
+                }
+                self.checker(name, origin)
+            }
             Test::Event(kind, _) if !OBSERVABLE_EVENTS.contains(&kind.name) => {
                 self.require(Capability::InnerNodeEvents, origin, "event")
             }
