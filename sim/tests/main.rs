@@ -21,6 +21,7 @@ mod invariants;
 mod judge_of_counts;
 mod judge_of_invariants;
 mod judge_of_proofs;
+mod judged_draws;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;

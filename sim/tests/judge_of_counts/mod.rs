@@ -223,7 +223,7 @@ fn judge(number: u64) -> Judgement {
 }
 
 fn numbers() -> Range<u64> {
-    crate::sweeps::draws("COUNT_DRAWS", DEFAULT_DRAWS.end, FULL_DRAWS)
+    crate::judged_draws::selected("COUNT_DRAWS", DEFAULT_DRAWS.end, FULL_DRAWS)
 }
 
 /// Returns in how many of the sets each item is.

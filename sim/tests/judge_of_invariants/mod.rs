@@ -155,7 +155,7 @@ fn compare(draw: u64) -> Vec<Comparison> {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn invariants_agree_with_the_film() {
-    let draws = crate::sweeps::draws("INVARIANT_DRAWS", DEFAULT_DRAWS, FULL_DRAWS);
+    let draws = crate::judged_draws::selected("INVARIANT_DRAWS", DEFAULT_DRAWS, FULL_DRAWS);
     let all: Vec<Comparison> = draws.clone().into_par_iter().flat_map_iter(compare).collect();
 
     let mut totals: BTreeMap<InvariantStatus, usize> = BTreeMap::new();

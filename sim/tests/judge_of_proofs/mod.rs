@@ -30,7 +30,7 @@ const FULL_DRAWS: u64 = 300;
 const UNWRAPPED: usize = 10_000;
 
 fn numbers() -> Range<u64> {
-    crate::sweeps::draws("PROOF_DRAWS", EVERYDAY_DRAWS, FULL_DRAWS)
+    crate::judged_draws::selected("PROOF_DRAWS", EVERYDAY_DRAWS, FULL_DRAWS)
 }
 
 /// Returns the JSON and the full text that the product reports for a scenario.
