@@ -25,9 +25,8 @@ fn generation_is_deterministic_and_yields_a_valid_file() {
         let text = write::text(&generated.document);
         let file = parse(format!("{}.json", name(seed)).as_ref(), text.clone()).unwrap();
         // Only a file that a user may have written gets warnings about its lines.
-        let loaded =
-            Scenario { is_generated: true, override_warnings: Vec::new(), ..file.variant(None).unwrap() };
-        assert_eq!(loaded, generated.scenario);
+        let plain = |scenario| Scenario { is_generated: true, override_warnings: Vec::new(), ..scenario };
+        assert_eq!(plain(file.variant(None).unwrap()), plain(generated.scenario));
     }
     assert_ne!(generate(1).document, generate(2).document);
 }
