@@ -5,18 +5,12 @@ use world::intercept::{Action, ProcessFault};
 
 use super::{Warnings, items, settings};
 use crate::checker_names::{Checker, Concern};
-use crate::syntax::tree::Tree;
-use crate::{ClientKind, Command, RestoreSource, Scenario, Step, Verb};
+use crate::syntax::tree::{Kind, Tree};
+use crate::{ClientKind, Command, Scenario, Step, Verb};
 
 pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_>) {
     let mut steps = Vec::new();
     flatten(&scenario.steps, items(root, "steps"), &mut steps);
-    let is_restored = |name: &String| {
-        steps.iter().any(|(step, _)| match &step.verb {
-            Verb::Restore(restore) => matches!(&restore.from, RestoreSource::Snapshot(from) if from == name),
-            _ => false,
-        })
-    };
 
     for &(step, tree) in &steps {
         let is_empty_repeat = || tree.field("repeat").is_some_and(|repeat| items(repeat, "steps").is_empty());
@@ -24,9 +18,7 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
             Verb::Wait(range) if range.high.0 == 0 => Some("no time passes"),
             Verb::Repeat(_) if is_empty_repeat() => Some("it has no steps"),
             Verb::Type(typed) if typed.text.is_empty() && !typed.end_of_input => Some("its text is empty"),
-            // The step that restores it may belong to another variant.
-            Verb::Snapshot(_) if root.field("variants").is_some() => None,
-            Verb::Snapshot(snapshot) if !is_restored(&snapshot.name) => Some("no step restores it"),
+            Verb::Snapshot(snapshot) if !is_restored(root, &snapshot.name) => Some("no step restores it"),
             Verb::Intercept(intercept) => match intercept.action {
                 Action::Delay { by: Nanos(0), .. }
                 | Action::Process { fault: ProcessFault::Pause(Nanos(0)), .. } => {
@@ -64,6 +56,17 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
     super::conditions::check(root, scenario, &steps, warnings);
     check_variants(items(root, "steps"), warnings);
     check_forbidden_violations(root, scenario, warnings);
+}
+
+/// Searches the whole file, since the step that restores a snapshot may belong to another variant.
+fn is_restored(tree: &Tree, snapshot: &str) -> bool {
+    if let Kind::List(items) = &tree.kind {
+        return items.iter().any(|item| is_restored(item, snapshot));
+    }
+
+    let restore = tree.field("restore").map_or(&[][..], Tree::entries);
+    restore.iter().any(|entry| entry.value.text() == Some(snapshot))
+        || tree.entries().iter().any(|entry| is_restored(&entry.value, snapshot))
 }
 
 /// Pairs each step, also inside `repeat`, with its object in the file.
