@@ -35,7 +35,7 @@ mod verb;
 use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
-pub use cause::{Cause, CausingStep};
+pub use cause::{Cause, CauseKind, CausingStep, Setting};
 pub use invariant::{
     Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
     Side, invariant_title,

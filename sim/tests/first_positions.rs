@@ -25,7 +25,7 @@ fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
 }
 
 fn kinds(outage: &OutageReport) -> Vec<&str> {
-    outage.causes().iter().map(|cause| cause.kind).collect()
+    outage.causes().iter().map(|cause| cause.kind.name()).collect()
 }
 
 #[test]

@@ -45,9 +45,12 @@ fn billing(consumer: Value) -> Value {
 fn outage<'a>(report: &'a RunReport, kind: OutageKind, kinds: &[&str], root: &str) -> &'a OutageReport {
     let text = reports::terminal::render_outages(&report.outages);
     let matches = |outage: &&OutageReport| {
-        let last = outage.causes().last().map(|cause| cause.setting.as_ref().unwrap_or(&cause.text));
+        let last = outage
+            .causes()
+            .last()
+            .map(|cause| cause.setting.as_ref().map_or(cause.text.clone(), ToString::to_string));
         outage.kind == kind
-            && outage.causes().iter().map(|cause| cause.kind).eq(kinds.iter().copied())
+            && outage.causes().iter().map(|cause| cause.kind.name()).eq(kinds.iter().copied())
             && last.is_some_and(|last| last.contains(root))
     };
     let found = report.outages.iter().filter(matches).max_by(|a, b| a.seconds().total_cmp(&b.seconds()));
@@ -287,7 +290,7 @@ fn a_topic_that_a_client_has_created_again_lacks_partitions() {
         "limit": "17s",
     }));
     let found = outage(&report, OutageKind::Uncommitted, &["no_partition", "recreated", "step"], "--delete");
-    assert_eq!(found.causes()[1].setting.as_deref(), Some("auto.create.topics.enable=true"));
+    assert_eq!(found.causes()[1].setting, Some(reports::Setting::new("auto.create.topics.enable", "true")));
 }
 
 #[test]
@@ -447,7 +450,10 @@ fn a_changed_password_and_a_denied_follower_stall_a_producer() {
         "kafka-configs --bootstrap-server broker-1:9092 --alter --user alice --add-config SCRAM-SHA-256=[password=b]",
     );
     let causes = report.outages[0].causes();
-    assert!(causes.iter().rev().map(|cause| cause.kind).take(2).eq(["step", "authentication"]), "{causes:?}");
+    assert!(
+        causes.iter().rev().map(|cause| cause.kind.name()).take(2).eq(["step", "authentication"]),
+        "{causes:?}"
+    );
     let report = stall(
         "kafka-acls --bootstrap-server broker-1:9092 --remove --force --allow-principal User:broker --operation ClusterAction --cluster",
     );

@@ -14,7 +14,7 @@ fn run(changes: Value, seed: u64) -> RunReport {
 }
 
 fn kinds(outage: &OutageReport) -> Vec<&'static str> {
-    outage.causes().iter().map(|cause| cause.kind).collect()
+    outage.causes().iter().map(|cause| cause.kind.name()).collect()
 }
 
 fn longest(report: &RunReport, kind: OutageKind) -> Option<&OutageReport> {
@@ -45,8 +45,15 @@ fn deployment(heartbeat_ms: u32) -> Value {
 fn a_rebalance_waits_for_a_heartbeat_and_not_for_a_short_poll() {
     let report = run(deployment(9_000), 1);
     let stall = longest(&report, OutageKind::Stalled).unwrap();
-    assert_eq!(stall.causes()[0].setting.as_deref(), Some("heartbeat.interval.ms=9000"), "{stall:#?}");
-    assert!(stall.phases.iter().flat_map(|it| &it.causes).all(|it| it.kind != "processing"), "{stall:#?}");
+    assert_eq!(
+        stall.causes()[0].setting,
+        Some(reports::Setting::new("heartbeat.interval.ms", "9000")),
+        "{stall:#?}"
+    );
+    assert!(
+        stall.phases.iter().flat_map(|it| &it.causes).all(|it| it.kind.name() != "processing"),
+        "{stall:#?}"
+    );
 
     assert_eq!(run(deployment(200), 1).outages, []);
 }
@@ -71,7 +78,11 @@ fn a_short_rebalance_does_not_explain_a_long_backlog() {
     let report = run(json!({ "clients": clients, "steps": [{ "wait": "50s" }] }), 1);
 
     let behind = longest(&report, OutageKind::Behind).unwrap();
-    assert_eq!(behind.causes().last().unwrap().setting.as_deref(), Some("processing=1s"), "{behind:#?}");
+    assert_eq!(
+        behind.causes().last().unwrap().setting,
+        Some(reports::Setting::new("processing", "1s")),
+        "{behind:#?}"
+    );
 }
 
 #[test]
@@ -109,16 +120,16 @@ fn a_chain_that_explains_less_than_half_of_an_outage_says_so() {
         total_seconds,
         causes: vec![reports::Cause {
             text: "it waits".into(),
-            setting: Some(setting.into()),
+            setting: Some(reports::Setting::new(setting, 1)),
             ..Default::default()
         }],
         ..Default::default()
     };
     let render = |phases| reports::terminal::render_outages(&[OutageReport { phases, ..Default::default() }]);
 
-    let text = render(vec![phase("a=1", 4.0), phase("b=1", 3.0), phase("c=1", 3.0)]);
+    let text = render(vec![phase("a", 4.0), phase("b", 3.0), phase("c", 3.0)]);
     assert!(text.contains("Why: for 4.0 s of it, it waits (a=1)"), "{text}");
-    let text = render(vec![phase("a=1", 7.0), phase("b=1", 3.0)]);
+    let text = render(vec![phase("a", 7.0), phase("b", 3.0)]);
     assert!(text.contains("Why: it waits (a=1)"), "{text}");
 }
 
@@ -136,8 +147,12 @@ fn a_transaction_that_its_coordinator_has_aborted_names_its_timeout_with_every_s
     for seed in 1..=6 {
         let report = run(scenario.clone(), seed);
         let refused = longest(&report, OutageKind::Refused).unwrap();
-        let setting = refused.causes()[0].setting.as_deref();
-        assert_eq!(setting, Some("transaction.timeout.ms=2000"), "seed {seed}: {refused:#?}");
+        let setting = refused.causes()[0].setting.clone();
+        assert_eq!(
+            setting,
+            Some(reports::Setting::new("transaction.timeout.ms", "2000")),
+            "seed {seed}: {refused:#?}"
+        );
     }
 }
 

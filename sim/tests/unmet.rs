@@ -14,7 +14,7 @@ fn run(changes: Value) -> RunReport {
 /// Returns the kinds of a chain's links, and the index of the step at which it ends.
 fn outline(causes: &[Cause]) -> (Vec<&'static str>, Option<usize>) {
     let step = causes.last().and_then(|root| root.step.as_ref());
-    (causes.iter().map(|cause| cause.kind).collect(), step.map(|step| step.index))
+    (causes.iter().map(|cause| cause.kind.name()).collect(), step.map(|step| step.index))
 }
 
 /// In step 1, broker-2 loses the name of its leader. It notices that when it restarts.

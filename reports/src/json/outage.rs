@@ -47,7 +47,7 @@ pub(super) struct Cause<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     about: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    setting: Option<&'a str>,
+    setting: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     step: Option<Step<'a>>,
 }
@@ -124,10 +124,10 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
 pub(super) fn cause(cause: &crate::Cause) -> Cause<'_> {
     let step = cause.step.as_ref();
     Cause {
-        kind: cause.kind,
+        kind: cause.kind.name(),
         text: &cause.text,
         about: cause.actor.as_deref(),
-        setting: cause.setting.as_deref(),
+        setting: cause.setting.as_ref().map(ToString::to_string),
         step: step.map(|step| Step {
             index: step.index,
             label: &step.label,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{OutageKind, OutageReport};
-use crate::{Cause, condense};
+use crate::{Cause, CauseKind, condense};
 
 /// Groups the outages that have the same root, and no setting of their own on the way to it. The worst group comes first, and in each group
 /// the worst outage.
@@ -89,7 +89,9 @@ pub fn summary(outage: &OutageReport) -> String {
         }
         OutageKind::Uncommitted => format!("{who} could not commit offsets {time}{error}"),
         OutageKind::Crashed => format!("{who} was down after an error{error} {time}"),
-        OutageKind::Reset if outage.causes().first().is_some_and(|cause| cause.kind == "first_position") => {
+        OutageKind::Reset
+            if outage.causes().first().is_some_and(|cause| cause.kind == CauseKind::FirstPosition) =>
+        {
             format!("{who} skipped {failed}{place} {time}")
         }
         OutageKind::Reset if outage.failed > 0 => {

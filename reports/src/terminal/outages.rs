@@ -122,7 +122,7 @@ fn conclusion(outages: &[OutageReport]) -> Option<String> {
             format!(", prolonged by {}", outage::describe(cause))
         }
         Some(cause) if cause.step.is_some() => format!(", after {}", outage::describe(cause)),
-        Some(cause) => format!(", with {}", cause.setting.as_deref().unwrap_or_default()),
+        Some(cause) => cause.setting.as_ref().map_or(String::new(), |setting| format!(", with {setting}")),
         None => String::new(),
     };
     let extent = match (worst.failed_of_main_phase(), worst.kind) {

@@ -12,7 +12,7 @@
 
 use std::sync::Arc;
 
-use reports::{Cause, CausingStep, StepReport, Tone};
+use reports::{Cause, CauseKind, CausingStep, StepReport, Tone};
 use scenario::{Step, Target, Verb};
 use wire::sorted::SortedMap;
 use world::{SimTime, World};
@@ -201,7 +201,7 @@ impl ScenarioRunner {
         ExecutedStep {
             step: step.clone(),
             name,
-            cause: Cause { kind: "step", step: Some(place), ..Cause::default() },
+            cause: Cause { kind: CauseKind::Step, step: Some(place), ..Cause::default() },
             targets: targets_of(&step.verb).into_iter().flatten().filter_map(resolved).collect(),
             at,
             begun,

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use history::film::format::{Fact, Kind};
-use reports::Cause;
+use reports::{Cause, CauseKind, Setting};
 use serde_json::Value;
 
 use crate::Subject;
@@ -14,8 +14,6 @@ use crate::spans::Micros;
 use crate::words::{count, duration, shortened, timestamp};
 
 const MAX_LINKS: usize = 8;
-/// The kind of a fault in a chain that has a proof.
-const TRIED: &str = "tried";
 
 /// The answer to "Why?" from a time on.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,7 +52,8 @@ impl Chain {
         }
         for link in &mut causes {
             let Some(step) = link.step(run) else { continue };
-            (link.cause.kind, link.cause.is_proved) = (TRIED, steps.contains(&step));
+            link.is_tried = true;
+            link.cause.is_proved = steps.contains(&step);
         }
         self.links.extend(causes);
         self.proof = proof["text"].as_str().map(str::to_owned);
@@ -91,11 +90,13 @@ pub struct Dated {
     pub fact: Option<usize>,
     /// True for a further cause of the chain's effect, which is not the reason for the link before it.
     pub is_further: bool,
+    /// True for a fault in a chain that has a proof.
+    is_tried: bool,
 }
 
 impl Dated {
     fn at(at: Micros, text: String) -> Dated {
-        Dated { cause: Cause { kind: "event", text, ..Cause::default() }, at, ..Dated::default() }
+        Dated { cause: Cause { kind: CauseKind::Event, text, ..Cause::default() }, at, ..Dated::default() }
     }
 
     fn fact(run: &Run, index: usize) -> Dated {
@@ -104,7 +105,13 @@ impl Dated {
 
     fn setting(at: Micros, name: &str, value: &str, of: &str) -> Dated {
         let (text, actor) = (format!("{name}={value}"), Some(of.to_owned()));
-        let cause = Cause { kind: "setting", setting: Some(text.clone()), text, actor, ..Cause::default() };
+        let cause = Cause {
+            kind: CauseKind::Setting,
+            setting: Some(Setting::new(name, value)),
+            text,
+            actor,
+            ..Cause::default()
+        };
         Dated { cause, at, ..Dated::default() }
     }
 
@@ -121,7 +128,7 @@ impl Dated {
             (Some(owner), _) => format!("setting of {owner}"),
             (_, Some(time)) => format!("for {}", duration(time)),
             _ if self.cause.is_proved => format!("proved, {}", timestamp(self.at)),
-            _ if self.cause.kind == TRIED => format!("likely, {}", timestamp(self.at)),
+            _ if self.is_tried => format!("likely, {}", timestamp(self.at)),
             _ => timestamp(self.at),
         }
     }

@@ -1,13 +1,12 @@
 //! A chain of causes.
 
-use reports::Cause;
+use reports::{Cause, CauseKind, Setting};
 use wire::sans_io::Nanos;
 use world::SimTime;
 
 use super::faults::{Fault, GRAVE};
 
 const MAX_LINKS: usize = 14;
-const UNKNOWN: &str = Cause::UNKNOWN;
 
 /// The first link is what something waits for, and each further one is the reason for the one before it.
 #[derive(Clone, Debug)]
@@ -18,7 +17,7 @@ pub(crate) struct Chain {
 }
 
 impl Chain {
-    pub fn new(kind: &'static str, text: String) -> Chain {
+    pub fn new(kind: CauseKind, text: String) -> Chain {
         Chain::of(Cause { kind, text, ..Cause::default() })
     }
 
@@ -35,7 +34,10 @@ impl Chain {
     }
 
     pub fn unknown() -> Chain {
-        Chain::new(UNKNOWN, "Highwater has found no reason in the state of the clients and nodes".to_owned())
+        Chain::new(
+            CauseKind::Unknown,
+            "Highwater has found no reason in the state of the clients and nodes".to_owned(),
+        )
     }
 
     /// Replaces the text of the last link, if that says only that no reason was found.
@@ -57,7 +59,7 @@ impl Chain {
         self
     }
 
-    pub fn setting(mut self, setting: String) -> Chain {
+    pub fn setting(mut self, setting: Setting) -> Chain {
         self.last_mut().setting = Some(setting);
         self
     }
@@ -94,16 +96,20 @@ impl Chain {
         let is_usual = |cause: &Cause| {
             let is_rebalance = matches!(
                 cause.kind,
-                "initial_rebalance_delay"
-                    | "assignment_interval"
-                    | "rebalance"
-                    | "rebalance_heartbeat"
-                    | "member_joined"
+                CauseKind::InitialRebalanceDelay
+                    | CauseKind::AssignmentInterval
+                    | CauseKind::Rebalance
+                    | CauseKind::RebalanceHeartbeat
+                    | CauseKind::MemberJoined
             );
             is_rebalance
                 || matches!(
                     cause.kind,
-                    UNKNOWN | "backlog" | "transaction_call" | "transaction_pace" | "commit_pace"
+                    CauseKind::Unknown
+                        | CauseKind::Backlog
+                        | CauseKind::TransactionCall
+                        | CauseKind::TransactionPace
+                        | CauseKind::CommitPace
                 )
         };
         self.links.iter().all(is_usual)
@@ -111,9 +117,11 @@ impl Chain {
 
     /// Returns true if the chain describes a client that gets its work done, only not fast enough.
     pub(crate) fn is_progress(&self) -> bool {
-        let is_pace =
-            |cause: &Cause| matches!(cause.kind, "transaction_pace" | "commit_pace" | "request_pace");
-        matches!(self.links[0].kind, "backlog" | "busy" | "too_slow") || self.links.iter().any(is_pace)
+        let is_pace = |cause: &Cause| {
+            matches!(cause.kind, CauseKind::TransactionPace | CauseKind::CommitPace | CauseKind::RequestPace)
+        };
+        matches!(self.links[0].kind, CauseKind::Backlog | CauseKind::Busy | CauseKind::TooSlow)
+            || self.links.iter().any(is_pace)
     }
 
     /// Returns true if two chains differ only in their figures and partitions.

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use reports::Cause;
+use reports::{Cause, CauseKind};
 use wire::ApiKey;
 use wire::sans_io::Nanos;
 use world::intercept::Api;
@@ -220,15 +220,15 @@ impl RunHistory {
     pub fn cause(&self, fault: &Fault) -> Cause {
         let name = self.name(fault.proc);
         let (kind, text) = match fault.how {
-            How::Killed => ("was_down", format!("{name} was killed")),
-            How::Stopped => ("was_down", format!("{name} was stopped")),
-            How::PowerLost => ("was_down", format!("{name} lost power")),
-            How::Failed => ("was_down", format!("{name} failed")),
-            How::Exited => ("exited", format!("{name} exited")),
-            How::Paused => ("was_paused", format!("{name} was paused")),
-            How::NewDisk => ("new_disk", format!("{name} got another disk")),
-            How::Disk(FaultKind::Slow(_)) => ("slow_disk", format!("the disk of {name} was slow")),
-            How::Disk(kind) => ("disk_fault", format!("on the disk of {name}, {kind}")),
+            How::Killed => (CauseKind::WasDown, format!("{name} was killed")),
+            How::Stopped => (CauseKind::WasDown, format!("{name} was stopped")),
+            How::PowerLost => (CauseKind::WasDown, format!("{name} lost power")),
+            How::Failed => (CauseKind::WasDown, format!("{name} failed")),
+            How::Exited => (CauseKind::Exited, format!("{name} exited")),
+            How::Paused => (CauseKind::WasPaused, format!("{name} was paused")),
+            How::NewDisk => (CauseKind::NewDisk, format!("{name} got another disk")),
+            How::Disk(FaultKind::Slow(_)) => (CauseKind::SlowDisk, format!("the disk of {name} was slow")),
+            How::Disk(kind) => (CauseKind::DiskFault, format!("on the disk of {name}, {kind}")),
             How::Intercepted(api) => {
                 let request = match api {
                     Api::Kafka(key) => &format!("a {key} request"),
@@ -238,7 +238,7 @@ impl RunHistory {
                     Api::OutputWrite => "a write to the output",
                     Api::FileWrite => "a file write",
                 };
-                ("intercepted", format!("{request} of {name} was intercepted"))
+                (CauseKind::Intercepted, format!("{request} of {name} was intercepted"))
             }
             How::Link(kind, peer) => {
                 let peer = self.name(peer);
@@ -248,7 +248,7 @@ impl RunHistory {
                     LinkFaultKind::Changed => format!("the link between {name} and {peer} was slow"),
                     LinkFaultKind::Unresolved => format!("{name} could not resolve the name of {peer}"),
                 };
-                return Cause { kind: "was_cut", text, ..Cause::default() };
+                return Cause { kind: CauseKind::WasCut, text, ..Cause::default() };
             }
         };
         Cause { kind, text, actor: Some(name.to_owned()), ..Cause::default() }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use broker_core::denial::Denial;
 use client::{ReportedError, TopicPartition};
-use reports::{Cause, CausingStep, VerbKind};
+use reports::{Cause, CauseKind, CausingStep, VerbKind};
 use scenario::{ClusterId, Step, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
@@ -90,7 +90,7 @@ pub(crate) struct StepRecord {
 impl StepRecord {
     pub fn cause(&self) -> Cause {
         let step = CausingStep { at_seconds: seconds(self.at), ..self.place.clone() };
-        Cause { kind: "step", text: self.text.clone(), step: Some(step), ..Cause::default() }
+        Cause { kind: CauseKind::Step, text: self.text.clone(), step: Some(step), ..Cause::default() }
     }
 }
 

@@ -62,8 +62,7 @@ impl Finding {
         else {
             return false;
         };
-        let mut settings = causes.iter().filter_map(|cause| cause.setting.as_ref()?.split_once('='));
-        settings.any(|(name, _)| name == *own)
+        causes.iter().filter_map(|cause| cause.setting.as_ref()).any(|setting| setting.name == *own)
     }
 
     fn new(run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {

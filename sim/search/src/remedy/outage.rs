@@ -1,6 +1,6 @@
 //! The changes that address the causes of an outage.
 
-use reports::{Cause, OutageReport};
+use reports::{Cause, CauseKind, OutageReport};
 use scenario::{BROKER_PORT, Client, ClientKind, ClusterId, Scenario, Step, Verb};
 
 use super::change::{StepEdit, step_name};
@@ -24,8 +24,13 @@ pub(super) fn for_chain(
     let root = causes.last().and_then(|cause| cause.step.as_ref());
     let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
     let mut all = Vec::new();
-    let ends_session =
-        ["leader_session", "follower_session", "member_session", "log_recovery", "transaction_timeout"];
+    let ends_session = [
+        CauseKind::LeaderSession,
+        CauseKind::FollowerSession,
+        CauseKind::MemberSession,
+        CauseKind::LogRecovery,
+        CauseKind::TransactionTimeout,
+    ];
     if causes.iter().any(|cause| ends_session.contains(&cause.kind)) {
         all.extend(edit_root(StepEdit::StopInsteadOfKill));
     }
@@ -55,7 +60,11 @@ pub(super) fn for_chain(
 
 /// Returns the name and the value of a cause's setting. Each is empty if there is none.
 fn setting(cause: &Cause) -> (&str, &str) {
-    cause.setting.as_deref().map(|it| it.split_once('=').unwrap_or((it, ""))).unwrap_or_default()
+    cause
+        .setting
+        .as_ref()
+        .map(|it| (it.name.as_str(), it.value.as_deref().unwrap_or_default()))
+        .unwrap_or_default()
 }
 
 /// Returns whether a step is an operator's decision, as opposed to a fault.
@@ -80,52 +89,52 @@ fn for_cause(scenario: &Scenario, cause: &Cause) -> Option<Vec<Change>> {
     };
     let (host, partitions) = (&scenario.cluster.host, scenario.topics.iter().map(|it| it.partitions as u32));
     Some(match (cause.kind, name) {
-        ("leader_session" | "follower_session" | "old_session", _) => {
+        (CauseKind::LeaderSession | CauseKind::FollowerSession | CauseKind::OldSession, _) => {
             vec![nodes.set(name, 3000), nodes.set("broker.heartbeat.interval.ms", 500)]
         }
-        ("no_quorum", _) => vec![Change::Controllers(SAFE_REPLICAS)],
-        ("follower_lag", _) => vec![nodes.set(name, 5000)],
-        ("initial_rebalance_delay", _) => vec![nodes.set(name, 0)],
-        ("log_recovery", _) => vec![nodes.set("num.recovery.threads.per.data.dir", 8)],
-        ("no_topic", "auto.create.topics.enable") => vec![nodes.set(name, true)],
-        ("recreated", "auto.create.topics.enable") => vec![nodes.set(name, false)],
+        (CauseKind::NoQuorum, _) => vec![Change::Controllers(SAFE_REPLICAS)],
+        (CauseKind::FollowerLag, _) => vec![nodes.set(name, 5000)],
+        (CauseKind::InitialRebalanceDelay, _) => vec![nodes.set(name, 0)],
+        (CauseKind::LogRecovery, _) => vec![nodes.set("num.recovery.threads.per.data.dir", 8)],
+        (CauseKind::NoTopic, "auto.create.topics.enable") => vec![nodes.set(name, true)],
+        (CauseKind::Recreated, "auto.create.topics.enable") => vec![nodes.set(name, false)],
         // The topic does not exist yet, so the setting still counts.
-        ("too_few_brokers", _) => {
+        (CauseKind::TooFewBrokers, _) => {
             vec![nodes.set(name, number?.min(scenario.cluster.initial_brokers().len() as u64))]
         }
-        ("only_replica" | "below_min_isr", _) => {
+        (CauseKind::OnlyReplica | CauseKind::BelowMinIsr, _) => {
             let count = SAFE_REPLICAS.max(replicas(scenario, actor)? + 1);
             vec![Change::Reassign { topic: actor.to_owned(), count }]
         }
-        ("member_session", "session.timeout.ms") => in_group(name, "10000")?,
-        ("member_busy", _) => in_group("group.protocol", "consumer")?,
-        ("poll_interval", _) => in_group(name, &times(10)?.to_string())?,
-        ("long_poll", "max.poll.records") => in_group(name, "1")?,
-        ("first_position", "auto.offset.reset") => in_group(name, "earliest")?,
-        ("transaction_timeout", _) => vec![client?.set(name, (number? / 10).max(10_000))],
-        ("transaction_timed_out", _) => vec![client?.set(name, 900_000)],
-        ("no_response", _) => vec![client?.set(name, 5000)],
-        ("idle_timeout", _) => {
+        (CauseKind::MemberSession, "session.timeout.ms") => in_group(name, "10000")?,
+        (CauseKind::MemberBusy, _) => in_group("group.protocol", "consumer")?,
+        (CauseKind::PollInterval, _) => in_group(name, &times(10)?.to_string())?,
+        (CauseKind::LongPoll, "max.poll.records") => in_group(name, "1")?,
+        (CauseKind::FirstPosition, "auto.offset.reset") => in_group(name, "earliest")?,
+        (CauseKind::TransactionTimeout, _) => vec![client?.set(name, (number? / 10).max(10_000))],
+        (CauseKind::TransactionTimedOut, _) => vec![client?.set(name, 900_000)],
+        (CauseKind::NoResponse, _) => vec![client?.set(name, 5000)],
+        (CauseKind::IdleTimeout, _) => {
             vec![client?.set("connections.max.idle.ms", wire::duration::parse(value)?.as_millis() / 2)]
         }
-        ("request_too_large", _) => vec![client?.set(name, times(16)?)],
-        ("too_large", _) => vec![topic.set(name, times(16)?)],
-        ("retention", _) => vec![topic.set(name, number?.checked_mul(100)?)],
-        ("invalid_timestamp" | "old_timestamps", _) => {
+        (CauseKind::RequestTooLarge, _) => vec![client?.set(name, times(16)?)],
+        (CauseKind::TooLarge, _) => vec![topic.set(name, times(16)?)],
+        (CauseKind::Retention, _) => vec![topic.set(name, number?.checked_mul(100)?)],
+        (CauseKind::InvalidTimestamp | CauseKind::OldTimestamps, _) => {
             vec![topic.set("message.timestamp.type", "LogAppendTime")]
         }
-        ("reassignment", _) => {
+        (CauseKind::Reassignment, _) => {
             let edit = StepEdit::Throttle(host.bandwidth? / 4);
             scenario.steps.iter().map(|step| edit.of(step)).collect()
         }
         // All replicas together then fill at most half of a disk.
-        ("disk_full", _) => vec![
+        (CauseKind::DiskFull, _) => vec![
             nodes.set("log.retention.bytes", (host.disk? / 4).checked_div(partitions.sum::<u32>().into())?),
             nodes.set("log.segment.bytes", 1 << 20),
             nodes.set("log.retention.check.interval.ms", 1000),
             nodes.set("log.segment.delete.delay.ms", 0),
         ],
-        ("too_slow", _) => {
+        (CauseKind::TooSlow, _) => {
             let count = partitions.max()?.min(owner?.instances * 8);
             vec![Change::Instances { client: owner?.name.clone(), count }]
         }
@@ -152,7 +161,9 @@ pub(super) fn group_of(client: &Client) -> Option<&String> {
 fn to_default(scenario: &Scenario, cause: &Cause) -> Option<Vec<Change>> {
     let (name, value) = setting(cause);
     // These defaults would trade the outage for a risk of losing messages. No setting adds a replica to a topic.
-    if matches!(name, MIN_ISR | "auto.offset.reset" | "flush.messages") || cause.kind == "only_replica" {
+    if matches!(name, MIN_ISR | "auto.offset.reset" | "flush.messages")
+        || cause.kind == CauseKind::OnlyReplica
+    {
         return None;
     }
     let cluster = &scenario.cluster;

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::{Cause, OutageKind, OutageReport, RunReport};
+use reports::{Cause, CauseKind, OutageKind, OutageReport, RunReport, Setting};
 use scenario::condition::Input;
 use scenario::{Condition, Scenario, Subject, Verb};
 
@@ -30,7 +30,7 @@ pub(super) struct Circumstances {
 }
 
 /// The kind and the deciding setting of each link in a chain of causes.
-type ChainShape = Vec<(&'static str, Option<String>)>;
+type ChainShape = Vec<(CauseKind, Option<Setting>)>;
 
 /// The explanation of an unmet expectation, without its times, partitions and processes.
 #[derive(Debug, PartialEq, Eq)]

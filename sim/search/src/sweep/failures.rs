@@ -81,7 +81,7 @@ impl FailureKind {
                 None => {
                     let open = report.outages.iter().find(|outage| !outage.ended);
                     let cause = open.and_then(|outage| outage.causes().first());
-                    FailureKind::Stuck { cause: cause.map(|cause| cause.kind.to_owned()) }
+                    FailureKind::Stuck { cause: cause.map(|cause| cause.kind.name().to_owned()) }
                 }
             },
             (None, Some(Mismatch::Unexpected(index))) => FailureKind::of_finding(outcome, *index),

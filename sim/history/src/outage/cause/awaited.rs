@@ -2,6 +2,7 @@
 
 use broker_core::replica::isr::Follower;
 use client::TopicPartition;
+use reports::CauseKind;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime};
 
@@ -104,6 +105,6 @@ impl Diagnosis<'_> {
 
         let name = self.name(proc);
         let text = format!("{name} is not in the ISR of {}", self.partition_name(at));
-        Some(Chain::new("out_of_sync", text).about(name).because_of(reason))
+        Some(Chain::new(CauseKind::OutOfSync, text).about(name).because_of(reason))
     }
 }

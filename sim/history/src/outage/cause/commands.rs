@@ -1,6 +1,6 @@
 //! Finds the command that has changed something.
 
-use reports::VerbKind;
+use reports::{CauseKind, Setting, VerbKind};
 use scenario::ClientKind;
 use world::SimTime;
 
@@ -19,7 +19,10 @@ impl Diagnosis<'_> {
             self.scenario.clients.iter().find_map(|client| match &client.kind {
                 ClientKind::Admin { words, .. } if is_command(words, tool, parts) => {
                     let text = format!("{} runs {} again and again", client.name, words[0]);
-                    Some(Chain::new("admin_client", text).setting(format!("clients.{}", client.name)))
+                    Some(
+                        Chain::new(CauseKind::AdminClient, text)
+                            .setting(Setting::named(format!("clients.{}", client.name))),
+                    )
                 }
                 _ => None,
             })
@@ -38,8 +41,7 @@ impl Diagnosis<'_> {
     }
 
     /// Returns the last step that changed a setting of a topic or of the nodes.
-    pub(super) fn change_of(&self, setting: &str, topic: Option<&str>) -> Option<Chain> {
-        let name = setting.split('=').next().unwrap_or(setting);
+    pub(super) fn change_of(&self, name: &str, topic: Option<&str>) -> Option<Chain> {
         let alter = |entity: &str| self.command("kafka-configs", &["--alter", name, entity]);
         let of_nodes =
             || Chain::gravest(["brokers", "--broker", "--broker-defaults"].into_iter().filter_map(alter));
@@ -54,8 +56,8 @@ impl Diagnosis<'_> {
     }
 
     /// Adds a setting of a topic or of the nodes to a chain, followed by the step that set it, if one did.
-    pub(super) fn decided_by(&self, chain: Chain, setting: String, topic: Option<&str>) -> Chain {
-        let change = self.change_of(&setting, topic);
+    pub(super) fn decided_by(&self, chain: Chain, setting: Setting, topic: Option<&str>) -> Chain {
+        let change = self.change_of(&setting.name, topic);
         chain.setting(setting).perhaps_because(change)
     }
 }

@@ -3,6 +3,7 @@
 use client::TopicPartition;
 use client::metadata::Metadata;
 use client::net::ConnectionView;
+use reports::{CauseKind, Setting};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
@@ -52,7 +53,7 @@ impl Diagnosis<'_> {
             self.name(proc),
             self.node_name(hit.broker)
         );
-        Some(Chain::new("intercepted", text).about(self.name(proc)).because(self.step(hit.step)))
+        Some(Chain::new(CauseKind::Intercepted, text).about(self.name(proc)).because(self.step(hit.step)))
     }
 
     /// Like [`Diagnosis::intercepted`], if the last hit accounts for most of the time since it.
@@ -75,7 +76,7 @@ impl Diagnosis<'_> {
         let broker = self.node_behind(client.proc, connection).map_or("a broker", |proc| self.name(proc));
         Some(self.quota(client.proc, broker).unwrap_or_else(|| {
             let text = format!("{broker} throttles {}", self.name(client.proc));
-            Chain::new("quota", text).because_of(self.alteration(&QUOTAS))
+            Chain::new(CauseKind::Quota, text).because_of(self.alteration(&QUOTAS))
         }))
     }
 
@@ -85,9 +86,10 @@ impl Diagnosis<'_> {
         let id = self.client_value(proc, "client.id").filter(|id| !id.is_empty()).unwrap_or(name);
         let quota = *self.history.quotas.get(id)?;
         let chain =
-            Chain::new("quota", format!("{broker} throttles {name}, which exceeds its quota")).about(name);
+            Chain::new(CauseKind::Quota, format!("{broker} throttles {name}, which exceeds its quota"))
+                .about(name);
         let command = self.command("kafka-configs", &["--add-config", quota]);
-        Some(chain.setting(quota.to_owned()).perhaps_because(command))
+        Some(chain.setting(Setting::named(quota)).perhaps_because(command))
     }
 
     /// Returns the node that a connection is meant for.
@@ -120,7 +122,8 @@ impl Diagnosis<'_> {
         let Some(node) = self.node_behind(client, connection) else {
             let text = format!("no broker has the address {}", connection.endpoint);
             return Some(
-                Chain::new("no_such_broker", text).setting(self.client_setting(client, "bootstrap.servers")),
+                Chain::new(CauseKind::NoSuchBroker, text)
+                    .setting(self.client_setting(client, "bootstrap.servers")),
             );
         };
         (self.not_serving(node))
@@ -143,7 +146,7 @@ impl Diagnosis<'_> {
             self.past(node).end().filter(|end| end.how == How::PowerLost && opened_at < end.from.mono())?;
         let text =
             format!("that connection leads to the previous process of {name}, and nothing has closed it");
-        Some(Chain::new("half_open", text).about(name).because(self.interruption(node, end)))
+        Some(Chain::new(CauseKind::HalfOpen, text).about(name).because(self.interruption(node, end)))
     }
 
     fn missing_login(&self, proc: ProcId) -> Option<Chain> {
@@ -155,8 +158,8 @@ impl Diagnosis<'_> {
             .or_else(|| Some(&process.consumer()?.config().common))?;
         common.security.login.is_none().then(|| {
             let text = format!("the brokers require SASL, and {} does not log in", self.name(proc));
-            Chain::new("no_login", text)
-                .setting(format!("security.protocol={}", common.security.protocol.name()))
+            Chain::new(CauseKind::NoLogin, text)
+                .setting(Setting::new("security.protocol", common.security.protocol.name()))
         })
     }
 
@@ -167,10 +170,12 @@ impl Diagnosis<'_> {
         let name = self.name(client.proc);
         let chain = match client.metadata.is_bootstrap() {
             true => Chain::new(
-                "no_bootstrap",
+                CauseKind::NoBootstrap,
                 format!("{name} reaches none of its {} bootstrap servers", client.all.len()),
             ),
-            false => Chain::new("no_broker", format!("{name} reaches none of the brokers that it knows")),
+            false => {
+                Chain::new(CauseKind::NoBroker, format!("{name} reaches none of the brokers that it knows"))
+            }
         };
         Some(chain.about(name).because(Chain::gravest(reasons)?))
     }
@@ -188,7 +193,7 @@ impl Diagnosis<'_> {
                 let reason =
                     if is_behind { self.stale_metadata(broker) } else { self.no_controller_for(broker) };
                 let text = format!("{} answers with outdated metadata", self.name(broker));
-                Some(Chain::new("stale_metadata", text).about(self.name(broker)).because(reason?))
+                Some(Chain::new(CauseKind::StaleMetadata, text).about(self.name(broker)).because(reason?))
             });
             Chain::gravest(stuck).or_else(|| Chain::gravest(stale)).or_else(|| self.recovering(client))
         })
@@ -212,11 +217,14 @@ impl Diagnosis<'_> {
         })?;
         let peer = self.peer(client.proc, connection);
         let chain = match (connection.oldest_request, connection.is_ready) {
-            (Some(api), _) => {
-                Chain::new("no_response", format!("{name} waits for {peer} to respond to its {api} request"))
-                    .setting(self.client_setting(client.proc, "request.timeout.ms"))
+            (Some(api), _) => Chain::new(
+                CauseKind::NoResponse,
+                format!("{name} waits for {peer} to respond to its {api} request"),
+            )
+            .setting(self.client_setting(client.proc, "request.timeout.ms")),
+            (None, false) => {
+                Chain::new(CauseKind::NoConnection, format!("{name} has no connection to {peer}"))
             }
-            (None, false) => Chain::new("no_connection", format!("{name} has no connection to {peer}")),
             (None, true) => return None,
         };
         Some(chain.about(name).because(reason))
@@ -249,7 +257,7 @@ impl Diagnosis<'_> {
             .or_else(|| is_ahead.then(|| self.lost_metadata().or_else(|| self.recreated(&at.topic)))?)
             .or_else(|| self.backing_off(client, at))
             .or_else(|| self.next_refresh(client));
-        Some(Chain::new("stale_client", text).about(name).because_of(reason))
+        Some(Chain::new(CauseKind::StaleClient, text).about(name).because_of(reason))
     }
 
     /// Explains a client that knows the leader, but is refused because they disagree on its epoch or the topic's id.
@@ -265,14 +273,15 @@ impl Diagnosis<'_> {
             _ => None,
         };
         let text = format!("{} refuses the requests of {name} with {error}", self.name(leader));
-        Some(Chain::new("metadata_mismatch", text).about(name).because(reason?))
+        Some(Chain::new(CauseKind::MetadataMismatch, text).about(name).because(reason?))
     }
 
     /// Explains a client that has had no error which would make it ask for metadata.
     fn next_refresh(&self, client: &Connections<'_>) -> Option<Chain> {
         client.metadata.is_fresh().then(|| {
             let text = "nothing has made it ask for metadata again".to_owned();
-            Chain::new("metadata_age", text).setting(self.client_setting(client.proc, "metadata.max.age.ms"))
+            Chain::new(CauseKind::MetadataAge, text)
+                .setting(self.client_setting(client.proc, "metadata.max.age.ms"))
         })
     }
 
@@ -305,8 +314,11 @@ impl Diagnosis<'_> {
 
     fn retry_pause(&self, client: &Connections<'_>) -> Chain {
         let name = self.name(client.proc);
-        Chain::new("retrying", format!("{name} is still retrying, and working off what has piled up"))
-            .about(name)
+        Chain::new(
+            CauseKind::Retrying,
+            format!("{name} is still retrying, and working off what has piled up"),
+        )
+        .about(name)
     }
 
     /// Explains a client that is slow although nothing is broken now.
@@ -329,7 +341,7 @@ impl Diagnosis<'_> {
         let text =
             format!("{} pauses after {} has failed with {}", self.name(client.proc), seen.api, seen.error);
         Some(
-            Chain::new("backoff", text)
+            Chain::new(CauseKind::Backoff, text)
                 .about(self.name(client.proc))
                 .setting(self.client_setting(client.proc, name)),
         )

@@ -4,6 +4,7 @@ use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
 use reports::outage::is_most;
+use reports::{CauseKind, Setting};
 use scenario::ClientKind;
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -116,9 +117,9 @@ impl Diagnosis<'_> {
                 _ => format!("{name} needs {} to process a record", span(each)),
             };
             Some(
-                Chain::new("processing", text)
+                Chain::new(CauseKind::Processing, text)
                     .about(name)
-                    .setting(format!("processing={}", scenario::Duration(each.0))),
+                    .setting(Setting::new("processing", scenario::Duration(each.0))),
             )
         })
     }
@@ -145,7 +146,9 @@ impl Diagnosis<'_> {
         };
         let text = format!("in {}, {}", self.name(proc), record.describe());
         Some(
-            Chain::new("slow_record", text).about(self.name(proc)).setting(format!("poison.{}", record.name)),
+            Chain::new(CauseKind::SlowRecord, text)
+                .about(self.name(proc))
+                .setting(Setting::named(format!("poison.{}", record.name))),
         )
     }
 
@@ -162,12 +165,18 @@ impl Diagnosis<'_> {
                     .or_else(|| self.commit_for_deleted_topic(proc))
                     .or_else(|| self.asked_to_stop(proc));
                 return Some(
-                    Chain::new("closing", format!("{name} waits in close")).about(name).because_of(reason),
+                    Chain::new(CauseKind::Closing, format!("{name} waits in close"))
+                        .about(name)
+                        .because_of(reason),
                 );
             }
             let commit = || {
                 let reason = self.commit_for_deleted_topic(proc).or_else(coordinator)?;
-                Some(Chain::new("commit", format!("{name} waits in commitSync")).about(name).because(reason))
+                Some(
+                    Chain::new(CauseKind::Commit, format!("{name} waits in commitSync"))
+                        .about(name)
+                        .because(reason),
+                )
             };
             consumer.is_committing().then(commit).flatten().or_else(|| self.working_since(proc, since))
         })
@@ -186,7 +195,7 @@ impl Diagnosis<'_> {
         };
         let backlog = || {
             let text = "it is still working off the records that have piled up".to_owned();
-            Some(Chain::new("backlog", text).because(unread.backlog?.chain.clone()))
+            Some(Chain::new(CauseKind::Backlog, text).because(unread.backlog?.chain.clone()))
         };
         chain.or_else(backlog).unwrap_or_else(Chain::unknown)
     }
@@ -264,7 +273,7 @@ impl Diagnosis<'_> {
                     "{name} works off what has piled up in {partition}, at {}",
                     describe_rate(capacity)
                 );
-                Chain::new("backlog", text).about(name).because(backlog.chain.clone())
+                Chain::new(CauseKind::Backlog, text).about(name).because(backlog.chain.clone())
             }
             (Some(rate), _) if rate >= capacity => {
                 let text = format!(
@@ -272,9 +281,9 @@ impl Diagnosis<'_> {
                     describe_rate(capacity),
                     describe_rate(rate)
                 );
-                Chain::new("too_slow", text).about(name).because(working)
+                Chain::new(CauseKind::TooSlow, text).about(name).because(working)
             }
-            _ => Chain::new("busy", format!("{partition} waits for the next poll of {name}"))
+            _ => Chain::new(CauseKind::Busy, format!("{partition} waits for the next poll of {name}"))
                 .about(name)
                 .because(working),
         })
@@ -325,7 +334,7 @@ impl Diagnosis<'_> {
             .then(|| self.unreachable(follower, leader).or_else(|| self.stale_metadata(follower)))?;
         let text = format!("it reads {} from the follower {}", self.partition_name(at), self.name(follower));
         Some(
-            Chain::new("follower_read", text)
+            Chain::new(CauseKind::FollowerRead, text)
                 .setting(self.node_setting(Some(leader), "replica.selector.class"))
                 .perhaps_because(reason),
         )
@@ -336,9 +345,9 @@ impl Diagnosis<'_> {
         (i64::from(config.fetch_min_bytes) > SMALLEST_BATCH && config.fetch_max_wait_ms >= 1_000).then(|| {
             let text =
                 format!("each fetch of {name} waits up to {} ms for more data", config.fetch_max_wait_ms);
-            Chain::new("fetch_min_bytes", text)
+            Chain::new(CauseKind::FetchMinBytes, text)
                 .about(name)
-                .setting(format!("fetch.min.bytes={}", config.fetch_min_bytes))
+                .setting(Setting::new("fetch.min.bytes", config.fetch_min_bytes))
         })
     }
 
@@ -349,7 +358,9 @@ impl Diagnosis<'_> {
             let text = format!(
                 "{name} sends its next request to a broker only when the previous fetch has returned"
             );
-            Chain::new("long_fetch", text).about(name).setting(format!("fetch.max.wait.ms={wait}"))
+            Chain::new(CauseKind::LongFetch, text)
+                .about(name)
+                .setting(Setting::new("fetch.max.wait.ms", wait))
         })
     }
 
@@ -362,7 +373,7 @@ impl Diagnosis<'_> {
     ) -> Chain {
         let (name, partition) = (self.name(lost.proc), self.partition_name(&lost.partition));
         let text = format!("{name} moves from offset {} to {} of {partition}", lost.from, lost.to);
-        let chain = Chain::new("offset_reset", text)
+        let chain = Chain::new(CauseKind::OffsetReset, text)
             .about(name)
             .setting(self.client_setting(lost.proc, "auto.offset.reset"));
         match (lost.reason, group) {
@@ -393,14 +404,20 @@ impl Diagnosis<'_> {
                     .or_else(|| {
                         self.old_timestamps(topic, Nanos::from_millis(retention_ms)).filter(|_| !by_size)
                     })
-                    .or_else(|| self.change_of(&setting, Some(topic)))
+                    .or_else(|| self.change_of(&setting.name, Some(topic)))
                     .or_else(|| why_late.cloned());
-                Some(Chain::new("retention", text).about(topic).setting(setting).perhaps_because(reason))
+                Some(
+                    Chain::new(CauseKind::Retention, text)
+                        .about(topic)
+                        .setting(setting)
+                        .perhaps_because(reason),
+                )
             }
             Some(false) => {
                 let text = format!("records of {partition} were deleted before they were read");
                 Some(
-                    Chain::new("records_deleted", text).because_of(self.command("kafka-delete-records", &[])),
+                    Chain::new(CauseKind::RecordsDeleted, text)
+                        .because_of(self.command("kafka-delete-records", &[])),
                 )
             }
             None => {
@@ -408,7 +425,7 @@ impl Diagnosis<'_> {
                 let reason = self
                     .lost_records(at)
                     .or_else(|| self.command("kafka-consumer-groups", &["--reset-offsets"]));
-                Some(Chain::new("log_shorter", text).because(reason?))
+                Some(Chain::new(CauseKind::LogShorter, text).because(reason?))
             }
         }
     }
@@ -424,8 +441,10 @@ impl Diagnosis<'_> {
             let fault =
                 deposition.and_then(|it| self.history.behind_deposition(self.scenario.cluster.id, it));
             let fault = fault.map(|fault| self.interruption(fault.proc, fault));
-            let chain =
-                Chain::new("unclean_election", "a replica that was out of sync was elected".to_owned());
+            let chain = Chain::new(
+                CauseKind::UncleanElection,
+                "a replica that was out of sync was elected".to_owned(),
+            );
             let name = "unclean.leader.election.enable";
             let setting = self.topic_setting(&at.topic, name);
             let is_disabled = self.topic_value(&at.topic, name).is_some_and(|value| value == "false");

@@ -3,6 +3,7 @@
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::event::ChangeReason;
 use client::TopicPartition;
+use reports::CauseKind;
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 use world::SimTime;
@@ -28,7 +29,7 @@ impl Diagnosis<'_> {
         let change = self.last_change(at).filter(|change| change.at >= since)?;
         let previous = self.node_proc(change.previous)?;
         let text = format!("{} has ceased to be the coordinator", self.name(previous));
-        let chain = Chain::new("coordinator_moved", text).about(self.name(previous));
+        let chain = Chain::new(CauseKind::CoordinatorMoved, text).about(self.name(previous));
         let command = |tool, parts: &[&str]| self.command_until(change.at, tool, parts);
         Some(match change.reason {
             ChangeReason::PreferredElection => {
@@ -97,7 +98,7 @@ impl Diagnosis<'_> {
             let (name, coordinator) = (self.name(broker), self.name(coordinator));
             let text =
                 format!("{name} holds the {api} request until {coordinator} has verified its transaction");
-            Some(Chain::new("unverified", text).about(name).because(reason))
+            Some(Chain::new(CauseKind::Unverified, text).about(name).because(reason))
         })
     }
 }

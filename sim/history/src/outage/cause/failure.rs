@@ -2,6 +2,7 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::{ReportedError, TopicPartition};
+use reports::{CauseKind, Setting};
 use scenario::{Client, ClientKind};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -16,7 +17,7 @@ impl Diagnosis<'_> {
         let (name, message) =
             (self.name(proc), scenario::secrets::hide(failure.message.trim_end_matches('.')));
         if self.cluster.nodes.values().any(|node| *node == proc) {
-            return Chain::new("halted", format!("{name} has halted: {message}"))
+            return Chain::new(CauseKind::Halted, format!("{name} has halted: {message}"))
                 .about(name)
                 .because_of(self.halt(proc));
         }
@@ -24,7 +25,9 @@ impl Diagnosis<'_> {
             self.client_of(proc).filter(|client| matches!(client.kind, ClientKind::Mirror(_)))
         {
             let reason = self.mirror_failure(proc, client, failure);
-            return Chain::new("task_failed", format!("in {name}, {message}")).about(name).because_of(reason);
+            return Chain::new(CauseKind::TaskFailed, format!("in {name}, {message}"))
+                .about(name)
+                .because_of(reason);
         }
         let call = self.blocked_since(proc, self.ago(RECENT));
         let reason = match failure.error {
@@ -35,7 +38,7 @@ impl Diagnosis<'_> {
             }
             None => self.brokers().find_map(|node| self.unresolved(proc, node)),
         };
-        Chain::new("crashed", format!("{name} has ended with an error: {message}"))
+        Chain::new(CauseKind::Crashed, format!("{name} has ended with an error: {message}"))
             .about(name)
             .because_of(reason)
     }
@@ -60,7 +63,8 @@ impl Diagnosis<'_> {
                 ["max.request.size", "buffer.memory"].into_iter().find(|name| failure.message.contains(name));
             let text = "the task stops at the first record that it cannot write".to_owned();
             return Some(
-                Chain::new("mirror_too_large", text).setting(own.unwrap_or("max.message.bytes").to_owned()),
+                Chain::new(CauseKind::MirrorTooLarge, text)
+                    .setting(Setting::named(own.unwrap_or("max.message.bytes"))),
             );
         }
         // A task gives up after the delivery timeout of its producer, at the latest.
@@ -85,7 +89,7 @@ impl Diagnosis<'_> {
             let text = "it gives up when it cannot register in time".to_owned();
             let setting = self.node_setting(None, "initial.broker.registration.timeout.ms");
             let reason = self.no_quorum().or_else(|| self.unreachable(proc, self.quorum_leader()?))?;
-            Some(Chain::new("registration_timeout", text).setting(setting).because(reason))
+            Some(Chain::new(CauseKind::RegistrationTimeout, text).setting(setting).because(reason))
         };
         let has_fault = self.history.faults_of(proc).any(|it| it.breaks_disk() && it.until.is_none());
         (self.offline_dir(proc))
@@ -130,8 +134,10 @@ impl Diagnosis<'_> {
         let since = self.ago(self.client_duration(proc, "default.api.timeout.ms").unwrap_or(Nanos::ZERO));
         match error {
             ErrorCode::OFFSET_OUT_OF_RANGE => {
-                let chain =
-                    Chain::new("no_reset", "it does not reset a position that is out of range".to_owned());
+                let chain = Chain::new(
+                    CauseKind::NoReset,
+                    "it does not reset a position that is out of range".to_owned(),
+                );
                 let absence = self.last_start(proc).and(self.step_if(past.previous_end()));
                 let reason = partitions().find_map(|at| self.out_of_range(&at, None, absence.as_ref()));
                 Some(chain.about(self.name(proc)).setting(reset()).perhaps_because(reason))
@@ -164,7 +170,7 @@ impl Diagnosis<'_> {
                 .or_else(|| {
                     let text = "it has no offset to start from".to_owned();
                     (self.client_value(proc, "auto.offset.reset") == Some("none"))
-                        .then(|| Chain::new("no_reset", text).about(self.name(proc)).setting(reset()))
+                        .then(|| Chain::new(CauseKind::NoReset, text).about(self.name(proc)).setting(reset()))
                 }),
         }
     }
@@ -176,7 +182,7 @@ impl Diagnosis<'_> {
     fn fatal_record(&self, proc: ProcId) -> Chain {
         self.just_intercepted(proc).unwrap_or_else(|| {
             let text = "that record is fatal for it, and is read again after each start".to_owned();
-            Chain::new("fatal_record", text).about(self.name(proc)).setting("poison".to_owned())
+            Chain::new(CauseKind::FatalRecord, text).about(self.name(proc)).setting(Setting::named("poison"))
         })
     }
 
@@ -220,11 +226,13 @@ impl Diagnosis<'_> {
             ErrorCode::SASL_AUTHENTICATION_FAILED
             | ErrorCode::UNSUPPORTED_SASL_MECHANISM
             | ErrorCode::ILLEGAL_SASL_STATE => {
-                let chain =
-                    Chain::new("authentication", format!("the brokers do not accept the login of {name}"))
-                        .about(name);
+                let chain = Chain::new(
+                    CauseKind::Authentication,
+                    format!("the brokers do not accept the login of {name}"),
+                )
+                .about(name);
                 let setting = if error == ErrorCode::SASL_AUTHENTICATION_FAILED {
-                    "password".to_owned()
+                    Setting::named("password")
                 } else {
                     self.client_setting(proc, "sasl.mechanism")
                 };
@@ -237,46 +245,48 @@ impl Diagnosis<'_> {
                 return self.fenced(proc);
             }
             ErrorCode::INVALID_PRODUCER_ID_MAPPING => of_nodes(
-                "id_expired",
+                CauseKind::IdExpired,
                 "its transactional id has expired while it was idle",
                 "transactional.id.expiration.ms",
             ),
             ErrorCode::INVALID_TRANSACTION_TIMEOUT => of_nodes(
-                "timeout_too_long",
+                CauseKind::TimeoutTooLong,
                 "its transaction.timeout.ms is above the brokers' limit",
                 "transaction.max.timeout.ms",
             ),
             ErrorCode::GROUP_MAX_SIZE_REACHED if self.uses_consumer_protocol(proc) => {
-                of_nodes("group_full", "its group is full", "group.consumer.max.size")
+                of_nodes(CauseKind::GroupFull, "its group is full", "group.consumer.max.size")
             }
             ErrorCode::GROUP_MAX_SIZE_REACHED => {
-                of_nodes("group_full", "its group is full", "group.max.size")
+                of_nodes(CauseKind::GroupFull, "its group is full", "group.max.size")
             }
             ErrorCode::OFFSET_METADATA_TOO_LARGE => {
-                of_nodes("commit_too_large", "its commit is too large", "offset.metadata.max.bytes")
+                of_nodes(CauseKind::CommitTooLarge, "its commit is too large", "offset.metadata.max.bytes")
             }
             ErrorCode::INVALID_SESSION_TIMEOUT => own(
-                "invalid_session_timeout",
+                CauseKind::InvalidSessionTimeout,
                 "its session timeout is outside the range that the brokers allow",
                 "session.timeout.ms",
             ),
-            ErrorCode::FENCED_INSTANCE_ID | ErrorCode::UNRELEASED_INSTANCE_ID => {
-                own("same_instance_id", "another process has the same instance id", "group.instance.id")
-                    .perhaps_because(
-                        self.step_if(self.past(proc).previous_end())
-                            .filter(|_| error == ErrorCode::UNRELEASED_INSTANCE_ID),
-                    )
-            }
+            ErrorCode::FENCED_INSTANCE_ID | ErrorCode::UNRELEASED_INSTANCE_ID => own(
+                CauseKind::SameInstanceId,
+                "another process has the same instance id",
+                "group.instance.id",
+            )
+            .perhaps_because(
+                self.step_if(self.past(proc).previous_end())
+                    .filter(|_| error == ErrorCode::UNRELEASED_INSTANCE_ID),
+            ),
             ErrorCode::INCONSISTENT_GROUP_PROTOCOL => own(
-                "other_assignor",
+                CauseKind::OtherAssignor,
                 "it has no assignor in common with the other members",
                 "partition.assignment.strategy",
             ),
             ErrorCode::UNSUPPORTED_ASSIGNOR => {
-                own("other_assignor", "the brokers do not have its assignor", "group.remote.assignor")
+                own(CauseKind::OtherAssignor, "the brokers do not have its assignor", "group.remote.assignor")
             }
             ErrorCode::UNSUPPORTED_VERSION if self.uses_consumer_protocol(proc) => {
-                own("other_protocol", "the brokers do not offer its protocol", "group.protocol")
+                own(CauseKind::OtherProtocol, "the brokers do not offer its protocol", "group.protocol")
             }
             _ => return None,
         })
@@ -290,7 +300,7 @@ impl Diagnosis<'_> {
             || format!("the authorizer denies a request of {}", self.name(proc)),
             ToString::to_string,
         );
-        let chain = Chain::new("denied", text).about(self.name(proc));
+        let chain = Chain::new(CauseKind::Denied, text).about(self.name(proc));
         let open_to_all = "allow.everyone.if.no.acl.found";
         let default = self.node_setting(None, open_to_all);
         let command = |parts: &[&str]| self.command("kafka-acls", parts);
@@ -299,13 +309,13 @@ impl Diagnosis<'_> {
                 let text =
                     "only a resource without any ACL is open to everyone, and this one has one".to_owned();
                 let added = command(&["--add", &denial.resource]).or_else(|| command(&["--add"]));
-                chain.because(Chain::new("first_acl", text).setting(default).perhaps_because(added))
+                chain.because(Chain::new(CauseKind::FirstAcl, text).setting(default).perhaps_because(added))
             }
             _ => {
                 let has_acls = self.scenario.cluster.security.is_some();
                 let action =
                     if denial.is_some_and(|it| it.acl.is_some()) { "--deny-principal" } else { "--remove" };
-                let setting = if has_acls { "cluster.security.acls".to_owned() } else { default };
+                let setting = if has_acls { Setting::named("cluster.security.acls") } else { default };
                 chain.setting(setting).perhaps_because(command(&[action]))
             }
         }

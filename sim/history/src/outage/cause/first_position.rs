@@ -1,5 +1,6 @@
 //! Why a group never reads the records before its first position in a partition.
 
+use reports::CauseKind;
 use scenario::ClientKind;
 use wire::sans_io::Nanos;
 use world::ProcId;
@@ -34,17 +35,18 @@ impl Diagnosis<'_> {
         let why_late =
             why_late.filter(|chain| !chain.is_startup()).cloned().or_else(|| self.last_start(first.proc));
         let why_late = why_late.map(|reason| {
-            Chain::new("late_reader", "the group began to read it only later".to_owned()).because(reason)
+            Chain::new(CauseKind::LateReader, "the group began to read it only later".to_owned())
+                .because(reason)
         });
         if self.records_passed_over(first) == Some(0) {
             let text = format!("{partition} begins at offset {to} when {name} first reads it");
             let reason = self.out_of_range(&first.partition, Some(0), why_late.as_ref());
-            return Chain::new("first_position", text).about(name).because_of(reason);
+            return Chain::new(CauseKind::FirstPosition, text).about(name).because_of(reason);
         }
         let group = self.qualify(group);
         let text =
             format!("group {group} has no committed offset for {partition}, so {name} starts at offset {to}");
-        Chain::new("first_position", text)
+        Chain::new(CauseKind::FirstPosition, text)
             .about(name)
             .setting(self.client_setting(first.proc, "auto.offset.reset"))
             .perhaps_because(why_late)
@@ -60,6 +62,6 @@ impl Diagnosis<'_> {
         let behind = processes
             .find(|proc| self.world.clock_skew(self.world.host_of(*proc)) < -((retention.0 / 2) as i64))?;
         let text = format!("retention goes by the timestamps that {} gives its records", self.name(behind));
-        Some(Chain::new("old_timestamps", text).about(topic).because(self.wrong_clock(behind)?))
+        Some(Chain::new(CauseKind::OldTimestamps, text).about(topic).because(self.wrong_clock(behind)?))
     }
 }

@@ -4,6 +4,7 @@ use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::coordinator::group::{AwaitedMember, RebalanceWait};
 use broker_core::node::Node;
 use client::Process;
+use reports::{CauseKind, Setting};
 use scenario::{ClientKind, Commit};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -35,7 +36,7 @@ impl<'a> Diagnosis<'a> {
             Some(_) => format!("group {name} has no coordinator"),
             None => format!("the coordinator of group {name} cannot store offsets or assignments"),
         };
-        Some(Chain::new("no_coordinator", text).because(reason))
+        Some(Chain::new(CauseKind::NoCoordinator, text).because(reason))
     }
 
     /// Explains why a member's requests to the coordinator of its group do not succeed.
@@ -52,7 +53,7 @@ impl<'a> Diagnosis<'a> {
                 });
                 let text = format!("{name} does not reach the coordinator of group {}", self.qualify(group));
                 return Some(
-                    Chain::new("coordinator_unknown", text).about(name).because(
+                    Chain::new(CauseKind::CoordinatorUnknown, text).about(name).because(
                         direct
                             .or_else(|| self.uninformed(&client))
                             .or_else(|| self.coordinator_moved(&client, &at))?,
@@ -110,7 +111,7 @@ impl<'a> Diagnosis<'a> {
             })
             .or_else(|| {
                 let text = format!("the members of group {} are joining it again", self.qualify(group));
-                Some(Chain::new("rebalance", text).because(self.rebalance_trigger(group, since)?))
+                Some(Chain::new(CauseKind::Rebalance, text).because(self.rebalance_trigger(group, since)?))
             })
     }
 
@@ -120,7 +121,7 @@ impl<'a> Diagnosis<'a> {
         let reason =
             (node.image().offset < self.image()?.offset).then(|| self.no_controller_for(coordinator))??;
         let text = format!("the coordinator of group {} has outdated metadata", self.qualify(group));
-        Some(Chain::new("stale_metadata", text).about(self.name(coordinator)).because(reason))
+        Some(Chain::new(CauseKind::StaleMetadata, text).about(self.name(coordinator)).because(reason))
     }
 
     /// Explains a running process that is not a working member of its group.
@@ -143,7 +144,9 @@ impl<'a> Diagnosis<'a> {
                 "group {group} keeps {partition} for {} until its session has expired",
                 member.client_id
             );
-            return Some(Chain::new("member_session", text).setting("session.timeout.ms".to_owned()));
+            return Some(
+                Chain::new(CauseKind::MemberSession, text).setting(Setting::named("session.timeout.ms")),
+            );
         };
         if !is_current || self.not_running(proc).is_some() {
             return self.kept_by(unread, group, proc);
@@ -153,7 +156,7 @@ impl<'a> Diagnosis<'a> {
             "{} is assigned to {name}, which has not taken it yet",
             self.partition_name(&unread.partition)
         );
-        let chain = Chain::new("rebalance_heartbeat", text).about(name);
+        let chain = Chain::new(CauseKind::RebalanceHeartbeat, text).about(name);
         let not_polling = || self.not_polling(proc, self.awaited_since(group, unread.since));
         match self.not_joining(proc, group, unread.since).or_else(not_polling) {
             Some(reason) => Some(chain.because(reason)),
@@ -171,7 +174,7 @@ impl<'a> Diagnosis<'a> {
     fn next_heartbeat(&self, chain: Chain, proc: ProcId, group: &str, since: SimTime) -> Option<Chain> {
         let setting = self.heartbeat_interval(proc);
         // The settings of a command are not known.
-        let interval = setting.rsplit('=').next()?.parse().map_or(BLOCKS, Nanos::from_millis);
+        let interval = setting.number().map_or(BLOCKS, Nanos::from_millis);
 
         // Each member that joins or leaves can begin another round of heartbeats.
         let changed_at = self.group_history(group).and_then(|history| Some(history.change.as_ref()?.at));
@@ -190,7 +193,10 @@ impl<'a> Diagnosis<'a> {
             self.qualify(group)
         );
         Some(
-            Chain::new("member_session", text).about(name).setting(self.member_session(proc)).because(reason),
+            Chain::new(CauseKind::MemberSession, text)
+                .about(name)
+                .setting(self.member_session(proc))
+                .because(reason),
         )
     }
 
@@ -206,7 +212,7 @@ impl<'a> Diagnosis<'a> {
             })
         })?;
         let text = format!("{} has not noticed yet that {} exists", self.name(proc), self.partition_name(at));
-        let chain = Chain::new("new_partition", text).about(self.name(proc));
+        let chain = Chain::new(CauseKind::NewPartition, text).about(self.name(proc));
         Some(
             chain
                 .setting(self.client_setting(proc, "metadata.max.age.ms"))
@@ -219,14 +225,14 @@ impl<'a> Diagnosis<'a> {
             .is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
     }
 
-    pub(super) fn member_session(&self, proc: ProcId) -> String {
+    pub(super) fn member_session(&self, proc: ProcId) -> Setting {
         match self.uses_consumer_protocol(proc) {
             true => self.node_setting(None, "group.consumer.session.timeout.ms"),
             false => self.client_setting(proc, "session.timeout.ms"),
         }
     }
 
-    fn heartbeat_interval(&self, proc: ProcId) -> String {
+    fn heartbeat_interval(&self, proc: ProcId) -> Setting {
         match self.uses_consumer_protocol(proc) {
             true => self.node_setting(None, "group.consumer.heartbeat.interval.ms"),
             false => self.client_setting(proc, "heartbeat.interval.ms"),
@@ -243,7 +249,7 @@ impl<'a> Diagnosis<'a> {
         let (awaited, action) = match node.rebalance_wait(group)? {
             RebalanceWait::InitialDelay => {
                 let chain = Chain::new(
-                    "initial_rebalance_delay",
+                    CauseKind::InitialRebalanceDelay,
                     format!("{rebalance} waits for more members, since the group was empty"),
                 );
                 let setting = self.node_setting(Some(coordinator), "group.initial.rebalance.delay.ms");
@@ -266,7 +272,8 @@ impl<'a> Diagnosis<'a> {
                             .filter_map(|proc| self.disturbed_since(*proc, coordinator, self.aftermath())),
                     )
                 };
-                let chain = Chain::new("rebalance", text).setting(self.member_session(*members.first()?));
+                let chain =
+                    Chain::new(CauseKind::Rebalance, text).setting(self.member_session(*members.first()?));
                 return Some(chain.perhaps_because(Chain::gravest(reason).or_else(past)));
             }
             RebalanceWait::Write => return self.no_group_coordinator(group),
@@ -282,10 +289,12 @@ impl<'a> Diagnosis<'a> {
             let member = awaited.first()?;
             let Some((proc, _)) = self.member_process(&member.id, Some(&member.client_id)) else {
                 let text = format!("{}, until its session has expired", waits_for(&member.client_id));
-                return Some(Chain::new("member_session", text).setting("session.timeout.ms".to_owned()));
+                return Some(
+                    Chain::new(CauseKind::MemberSession, text).setting(Setting::named("session.timeout.ms")),
+                );
             };
             let text = format!("{} and finds out with its next heartbeat", waits_for(self.name(proc)));
-            let chain = Chain::new("rebalance_heartbeat", text).about(self.name(proc));
+            let chain = Chain::new(CauseKind::RebalanceHeartbeat, text).about(self.name(proc));
             self.next_heartbeat(chain, proc, group, since)
         })
     }
@@ -294,13 +303,14 @@ impl<'a> Diagnosis<'a> {
     fn postponed_assignment(&self, group: &str) -> Option<Chain> {
         let (coordinator, node) = self.coordinator(group)?;
         let setting = self.node_setting(Some(coordinator), "group.consumer.assignment.interval.ms");
-        let interval: i64 = setting.rsplit('=').next()?.parse().ok().filter(|interval| *interval > 0)?;
+        let interval: i64 = setting.number().filter(|interval| *interval > 0)?;
         let age = self.world.wall_ms(self.world.host_of(coordinator)) - node.outdated_target(group)?;
         let text = format!(
             "group {} gets a new assignment only when the last one is old enough",
             self.qualify(group)
         );
-        let chain = (age < interval).then(|| Chain::new("assignment_interval", text).setting(setting))?;
+        let chain =
+            (age < interval).then(|| Chain::new(CauseKind::AssignmentInterval, text).setting(setting))?;
         if age >= 0 {
             return Some(chain);
         }
@@ -314,7 +324,7 @@ impl<'a> Diagnosis<'a> {
         let step = change(coordinator).or_else(|| Chain::gravest(clocks));
         let ahead = span(Nanos::from_millis(age.unsigned_abs()));
         let text = format!("its timestamp is {ahead} ahead of the clock of {}", self.name(coordinator));
-        Some(chain.perhaps_because(Some(Chain::new("wrong_clock", text).because_of(step))))
+        Some(chain.perhaps_because(Some(Chain::new(CauseKind::WrongClock, text).because_of(step))))
     }
 
     /// Explains a member that cannot do what a rebalance waits for.
@@ -332,21 +342,23 @@ impl<'a> Diagnosis<'a> {
         if let Some(reason) = gone {
             let text = format!("{}, until its session has expired", waits_for(name));
             return Some(
-                Chain::new("member_session", text)
+                Chain::new(CauseKind::MemberSession, text)
                     .about(name)
                     .setting(self.member_session(proc))
                     .because(reason),
             );
         }
         if let Some(reason) = self.not_polling(proc, self.awaited_since(group, since)) {
-            let chain =
-                Chain::new("member_busy", format!("{} and does so only when it polls", waits_for(name)))
-                    .about(name);
+            let chain = Chain::new(
+                CauseKind::MemberBusy,
+                format!("{} and does so only when it polls", waits_for(name)),
+            )
+            .about(name);
             return Some(chain.setting(self.client_setting(proc, "max.poll.interval.ms")).because(reason));
         }
         let reason =
             self.commit_before_revocation(proc).or_else(|| self.no_coordinator_for(proc, group, since))?;
-        Some(Chain::new("rebalance", waits_for(name)).about(name).because(reason))
+        Some(Chain::new(CauseKind::Rebalance, waits_for(name)).about(name).because(reason))
     }
 
     /// Explains a member that keeps its partitions until its commit for them has succeeded or timed out.
@@ -355,7 +367,7 @@ impl<'a> Diagnosis<'a> {
         consumer.assignment().find(|at| consumer.is_revoking(at))?;
         let (name, reason) = (self.name(proc), self.commit_for_deleted_topic(proc)?);
         let text = format!("{name} retries its commit before it releases its partitions");
-        let chain = Chain::new("revocation_commit", text).about(name);
+        let chain = Chain::new(CauseKind::RevocationCommit, text).about(name);
         Some(chain.setting(self.client_setting(proc, "max.poll.interval.ms")).because(reason))
     }
 
@@ -368,7 +380,7 @@ impl<'a> Diagnosis<'a> {
             .or_else(pending)?;
         let text =
             format!("{} waits for the committed offsets of group {}", self.name(proc), self.qualify(group));
-        Some(Chain::new("no_offsets", text).about(self.name(proc)).because(reason))
+        Some(Chain::new(CauseKind::NoOffsets, text).about(self.name(proc)).because(reason))
     }
 
     /// Explains a group that has no offset for a partition which it has read before.
@@ -380,11 +392,14 @@ impl<'a> Diagnosis<'a> {
                     .command("kafka-consumer-groups", &["--delete", group])
                     .or_else(|| self.command("kafka-consumer-groups", &["--delete-offsets", group]))
                     .or_else(|| self.command("kafka-topics", &["--delete"]));
-                return Chain::new("offsets_deleted", format!("the offsets of group {name} were deleted"))
-                    .because_of(command);
+                return Chain::new(
+                    CauseKind::OffsetsDeleted,
+                    format!("the offsets of group {name} were deleted"),
+                )
+                .because_of(command);
             }
             let chain = Chain::new(
-                "offsets_expired",
+                CauseKind::OffsetsExpired,
                 format!("the offsets of group {name} expired while it did not use them"),
             );
             let reason = self
@@ -395,10 +410,11 @@ impl<'a> Diagnosis<'a> {
                 .setting(self.node_setting(None, "offsets.retention.minutes"))
                 .perhaps_because(reason);
         }
-        let chain = Chain::new("no_committed_offset", format!("group {name} has no committed offset for it"));
+        let chain =
+            Chain::new(CauseKind::NoCommittedOffset, format!("group {name} has no committed offset for it"));
         match self.client_of(proc).map(|client| &client.kind) {
             Some(ClientKind::Consumer { commit: Commit::None, .. }) => {
-                chain.setting("commit=none".to_owned())
+                chain.setting(Setting::new("commit", "none"))
             }
             _ => {
                 let lost = self.lost_records(&self.coordinator_partition(GROUP_TOPIC, group));
@@ -440,7 +456,9 @@ impl<'a> Diagnosis<'a> {
                 self.name(proc),
                 self.qualify(group)
             );
-            Chain::new("not_a_member", text).about(self.name(proc)).setting(format!("group={group}"))
+            Chain::new(CauseKind::NotAMember, text)
+                .about(self.name(proc))
+                .setting(Setting::new("group", group))
         })
     }
 }

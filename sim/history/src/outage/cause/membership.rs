@@ -2,6 +2,7 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::workload::PoisonEffect;
+use reports::{CauseKind, Setting};
 use scenario::ClientKind;
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -54,7 +55,7 @@ impl Diagnosis<'_> {
                 .or_else(|| self.disturbed_since(proc, self.coordinator(group)?.0, self.aftermath()))
                 .or_else(|| Some(self.interruption(proc, end?)))?;
             let text = format!("{name} has given up that member id without leaving the group");
-            Some(Chain::new("abandoned_member", text).about(name).because(reason))
+            Some(Chain::new(CauseKind::AbandonedMember, text).about(name).because(reason))
         })
     }
 
@@ -80,7 +81,7 @@ impl Diagnosis<'_> {
             let text =
                 format!("the coordinator of group {} does not know {}", self.qualify(group), self.name(proc));
             (is_known && matches!(error, ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::GROUP_ID_NOT_FOUND))
-                .then_some(Chain::new("member_unknown", text).because(reason?))
+                .then_some(Chain::new(CauseKind::MemberUnknown, text).because(reason?))
         };
         // A member that was paused finds out only now.
         (self.departure(own, group))
@@ -112,10 +113,10 @@ impl Diagnosis<'_> {
         let reason = (self.exceeded_poll_interval(proc, change.at))
             .or_else(|| self.interrupted_since(proc, self.aftermath()))
             .or_else(|| self.last_start(proc));
-        let chain = Chain::new("member_joined", format!("{name} has joined the group")).about(name);
+        let chain = Chain::new(CauseKind::MemberJoined, format!("{name} has joined the group")).about(name);
         Some(match reason {
             Some(reason) => chain.because(reason),
-            None => chain.setting(format!("clients.{}", self.client_of(proc)?.name)),
+            None => chain.setting(Setting::named(format!("clients.{}", self.client_of(proc)?.name))),
         })
     }
 
@@ -129,7 +130,7 @@ impl Diagnosis<'_> {
         let changes = topics
             .flat_map(|topic| [self.deletion(topic), self.command("kafka-topics", &["--partitions", topic])]);
         let text = format!("the partitions that group {} subscribes to have changed", self.qualify(group));
-        Some(Chain::new("topics_changed", text).because(Chain::gravest(changes.flatten())?))
+        Some(Chain::new(CauseKind::TopicsChanged, text).because(Chain::gravest(changes.flatten())?))
     }
 
     /// Explains why a member has left its group, or was removed.
@@ -165,7 +166,7 @@ impl Diagnosis<'_> {
                     .or_else(|| self.slow_network(proc, coordinator))
             })?;
         let text = format!("{name} is out of the group: {}", change.reason.as_deref().unwrap_or_default());
-        Some(Chain::new("member_left", text).about(name).because(reason))
+        Some(Chain::new(CauseKind::MemberLeft, text).about(name).because(reason))
     }
 
     /// Explains a member whose poll, in progress at `at` or just before, takes longer than it may.
@@ -185,7 +186,7 @@ impl Diagnosis<'_> {
         let (_, took, records) =
             polls.chain(transaction).find(|(from, took, _)| is_excessive(*from, *took))?;
         let text = format!("{name} leaves its group whenever it does not poll for {}", span(limit));
-        let chain = Chain::new("poll_interval", text)
+        let chain = Chain::new(CauseKind::PollInterval, text)
             .about(name)
             .setting(self.client_setting(proc, "max.poll.interval.ms"));
         let each = self.processing_time(proc)?;
@@ -196,10 +197,10 @@ impl Diagnosis<'_> {
                 span(each)
             );
             let setting = match records {
-                1 => format!("processing={}", scenario::Duration(each.0)),
+                1 => Setting::new("processing", scenario::Duration(each.0)),
                 _ => self.client_setting(proc, "max.poll.records"),
             };
-            Chain::new("long_poll", text).about(name).setting(setting)
+            Chain::new(CauseKind::LongPoll, text).about(name).setting(setting)
         })))
     }
 
@@ -210,9 +211,9 @@ impl Diagnosis<'_> {
             PoisonEffect::Slow(time) if usual < took.0 && *time <= took => {
                 let text = format!("it needs {} to process {message}", span(*time));
                 Some(
-                    Chain::new("slow_record", text)
+                    Chain::new(CauseKind::SlowRecord, text)
                         .about(self.name(proc))
-                        .setting(format!("poison.{message}")),
+                        .setting(Setting::named(format!("poison.{message}"))),
                 )
             }
             _ => None,

@@ -34,6 +34,7 @@ use broker_core::config::Dynamic;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use client::TopicPartition;
+use reports::Setting;
 use scenario::{Client, ClientKind, ClusterId, Scenario};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -158,9 +159,9 @@ impl<'a> Diagnosis<'a> {
         self.running_nodes().map(|(_, node)| node.image()).max_by_key(|image| image.offset)
     }
 
-    // --- settings, as `name=value`
+    // --- settings
 
-    fn node_setting(&self, on: Option<ProcId>, name: &str) -> String {
+    fn node_setting(&self, on: Option<ProcId>, name: &str) -> Setting {
         assignment(name, self.node_value(on, name))
     }
 
@@ -177,7 +178,7 @@ impl<'a> Diagnosis<'a> {
         value.or_else(|| broker_core::config::node_key(name)?.default)
     }
 
-    fn topic_setting(&self, topic: &str, name: &str) -> String {
+    fn topic_setting(&self, topic: &str, name: &str) -> Setting {
         assignment(name, self.topic_value(topic, name).as_deref())
     }
 
@@ -191,7 +192,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// A command's settings are not kept, so it gets only the name.
-    fn client_setting(&self, proc: ProcId, name: &str) -> String {
+    fn client_setting(&self, proc: ProcId, name: &str) -> Setting {
         assignment(name, self.client_value(proc, name))
     }
 
@@ -236,7 +237,6 @@ fn span(nanos: Nanos) -> String {
     }
 }
 
-/// Returns `name=value`, or only the name if the value is unknown.
-fn assignment(name: &str, value: Option<&str>) -> String {
-    value.map_or_else(|| name.to_owned(), |value| format!("{name}={value}"))
+fn assignment(name: &str, value: Option<&str>) -> Setting {
+    Setting { name: name.to_owned(), value: value.map(str::to_owned) }
 }

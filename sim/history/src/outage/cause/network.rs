@@ -1,5 +1,6 @@
 //! Why two processes cannot reach each other, or only slowly.
 
+use reports::{CauseKind, Setting};
 use wire::sans_io::{Endpoint, Nanos};
 use world::{LinkSpec, ProcId, SimTime};
 
@@ -32,7 +33,7 @@ impl Diagnosis<'_> {
             let how = if links.cut(a, b) || links.cut(b, a) { "cut" } else { "jammed" };
             let text = format!("the network between {} and {} is {how}", self.name(from), self.name(to));
             let (from, to) = if links.blocked(a, b) { (from, to) } else { (to, from) };
-            Chain::new("cut", text).because_of(self.link_step(from, to, LinkFaultKind::Cut))
+            Chain::new(CauseKind::Cut, text).because_of(self.link_step(from, to, LinkFaultKind::Cut))
         })
     }
 
@@ -41,7 +42,11 @@ impl Diagnosis<'_> {
         let (a, b) = self.hosts(from, to);
         self.world.is_unresolved(a, b).then(|| {
             let text = format!("{} cannot resolve the name of {}", self.name(from), self.name(to));
-            Chain::new("unresolved", text).because_of(self.link_step(from, to, LinkFaultKind::Unresolved))
+            Chain::new(CauseKind::Unresolved, text).because_of(self.link_step(
+                from,
+                to,
+                LinkFaultKind::Unresolved,
+            ))
         })
     }
 
@@ -72,12 +77,12 @@ impl Diagnosis<'_> {
         };
         Some(match self.world.node(to).is_some_and(advertises) {
             true => {
-                let chain = Chain::new("wrong_address", text).about(name);
+                let chain = Chain::new(CauseKind::WrongAddress, text).about(name);
                 chain
                     .setting(self.node_setting(Some(to), "advertised.listeners"))
                     .perhaps_because(self.changed_settings(to))
             }
-            false => Chain::new("old_address", text)
+            false => Chain::new(CauseKind::OldAddress, text)
                 .about(name)
                 .because_of(self.step_if(self.past(to).new_address)),
         })
@@ -106,10 +111,13 @@ impl Diagnosis<'_> {
                     self.world.host_name(a),
                     self.world.host_name(b)
                 );
-                let chain = Chain::new("slow_link", text);
+                let chain = Chain::new(CauseKind::SlowLink, text);
                 Some(match slowness(&links.initial(a, b), is_delaying) == Some(what) {
-                    true => chain
-                        .setting(if self.world.has_sites() { "links" } else { "cluster.network" }.to_owned()),
+                    true => chain.setting(Setting::named(if self.world.has_sites() {
+                        "links"
+                    } else {
+                        "cluster.network"
+                    })),
                     false => chain.because_of(self.link_step(from, to, LinkFaultKind::Changed)),
                 })
             })

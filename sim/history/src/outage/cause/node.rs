@@ -1,6 +1,7 @@
 //! Why a process does not run, or a broker does not serve.
 
 use broker_core::node::{Node, NodeState};
+use reports::{CauseKind, Setting};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{FaultKind, ProcId, ProcState, SimTime};
@@ -16,17 +17,19 @@ impl Diagnosis<'_> {
             ProcState::Running | ProcState::Stopping => None,
             ProcState::Paused => {
                 let step = self.step_if(past.pause().and_then(|pause| pause.step));
-                Some(Chain::new("paused", format!("{name} is paused")).about(name).because_of(step))
+                Some(Chain::new(CauseKind::Paused, format!("{name} is paused")).about(name).because_of(step))
             }
-            ProcState::Starting => Some(self.after_restart(proc, "starting", format!("{name} is starting"))),
+            ProcState::Starting => {
+                Some(self.after_restart(proc, CauseKind::Starting, format!("{name} is starting")))
+            }
             ProcState::Down | ProcState::Halted => Some(match past.end() {
-                None => Chain::new("not_started", format!("{name} has not been started"))
+                None => Chain::new(CauseKind::NotStarted, format!("{name} has not been started"))
                     .about(name)
-                    .setting("start=later".to_owned()),
+                    .setting(Setting::new("start", "later")),
                 Some(end) if matches!(end.how, How::Failed | How::Exited) => self.interruption(proc, end),
-                Some(end) => {
-                    Chain::new("down", format!("{name} is down")).about(name).because(self.ending(proc, end))
-                }
+                Some(end) => Chain::new(CauseKind::Down, format!("{name} is down"))
+                    .about(name)
+                    .because(self.ending(proc, end)),
             }),
         }
     }
@@ -41,7 +44,7 @@ impl Diagnosis<'_> {
                 NodeState::Stopping if node.replicas().is_none() || !is_listening => {
                     let step = self.step_if(self.past(proc).end().and_then(|end| end.step));
                     Some(
-                        Chain::new("stopping", format!("{name} is shutting down"))
+                        Chain::new(CauseKind::Stopping, format!("{name} is shutting down"))
                             .about(name)
                             .because_of(step),
                     )
@@ -68,11 +71,11 @@ impl Diagnosis<'_> {
         self.not_serving(proc).or_else(|| {
             let name = self.name(proc);
             let chain = match self.image()?.broker(id) {
-                None => Chain::new("unregistered", format!("{name} is not registered")).because_of(
+                None => Chain::new(CauseKind::Unregistered, format!("{name} is not registered")).because_of(
                     self.command("kafka-cluster", &["unregister"]).or_else(|| self.lost_metadata()),
                 ),
                 Some(broker) if broker.fenced => {
-                    Chain::new("fenced", format!("{name} is fenced")).about(name).because_of(
+                    Chain::new(CauseKind::Fenced, format!("{name} is fenced")).about(name).because_of(
                         self.no_controller_for(proc)
                             .or_else(|| self.refused_by_controller(proc))
                             .or_else(|| self.missed_heartbeats(proc)),
@@ -80,7 +83,7 @@ impl Diagnosis<'_> {
                 }
                 Some(broker) if broker.in_controlled_shutdown => {
                     let step = self.step_if(self.past(proc).end().and_then(|end| end.step));
-                    Chain::new("stopping", format!("{name} is in controlled shutdown"))
+                    Chain::new(CauseKind::Stopping, format!("{name} is in controlled shutdown"))
                         .about(name)
                         .because_of(step)
                 }
@@ -98,10 +101,10 @@ impl Diagnosis<'_> {
         }
         if let Some(reason) = self.no_controller_for(proc) {
             let text = format!("{name} cannot finish its start without the controller");
-            return Chain::new("awaits_controller", text).about(name).because(reason);
+            return Chain::new(CauseKind::AwaitsController, text).about(name).because(reason);
         }
         self.log_recovery(proc, node).unwrap_or_else(|| {
-            self.after_restart(proc, "starting", format!("{name} is starting, and is still fenced"))
+            self.after_restart(proc, CauseKind::Starting, format!("{name} is starting, and is still fenced"))
         })
     }
 
@@ -112,10 +115,11 @@ impl Diagnosis<'_> {
         Some(match error {
             ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
                 let text = format!("{refusal} until the session of its previous process has expired");
-                let chain = Chain::new("old_session", text).about(name).setting(self.session_timeout());
+                let chain =
+                    Chain::new(CauseKind::OldSession, text).about(name).setting(self.session_timeout());
                 chain.because_of(self.past(proc).end().map(|end| self.ending(proc, end)))
             }
-            _ => Chain::new("registration_refused", refusal).about(name).because_of(
+            _ => Chain::new(CauseKind::RegistrationRefused, refusal).about(name).because_of(
                 self.replaced_disk(proc)
                     .or_else(|| self.lost_metadata())
                     .or_else(|| self.changed_settings(proc)),
@@ -123,12 +127,12 @@ impl Diagnosis<'_> {
         })
     }
 
-    pub(super) fn session_timeout(&self) -> String {
+    pub(super) fn session_timeout(&self) -> Setting {
         self.node_setting(self.quorum_leader(), "broker.session.timeout.ms")
     }
 
     /// Explains something that follows from the last start of a process by what ended the previous one.
-    pub(super) fn after_restart(&self, proc: ProcId, kind: &'static str, text: String) -> Chain {
+    pub(super) fn after_restart(&self, proc: ProcId, kind: CauseKind, text: String) -> Chain {
         let past = self.past(proc);
         let start = || self.step_if(past.start.and_then(|(_, step)| step));
         let reason = past.end().map(|end| self.ending(proc, end)).or_else(start);
@@ -146,7 +150,8 @@ impl Diagnosis<'_> {
     /// After the last step, the runner stops the clients, and restarts the nodes if `finally` says so.
     fn cleanup(&self) -> Chain {
         match self.history.is_finishing() {
-            true => Chain::new("end_of_run", "the steps have ended".to_owned()).setting("finally".to_owned()),
+            true => Chain::new(CauseKind::EndOfRun, "the steps have ended".to_owned())
+                .setting(Setting::named("finally")),
             false => Chain::unknown(),
         }
     }
@@ -168,9 +173,10 @@ impl Diagnosis<'_> {
     /// Explains a process that has exited by itself: its command or its `count` gave it only so much to do.
     fn finished(&self, proc: ProcId) -> Chain {
         let name = self.name(proc);
-        let chain = Chain::new("exited", format!("{name} has finished its work and exited")).about(name);
+        let chain =
+            Chain::new(CauseKind::Exited, format!("{name} has finished its work and exited")).about(name);
         match self.client_of(proc) {
-            Some(client) => chain.setting(format!("clients.{}", client.name)),
+            Some(client) => chain.setting(Setting::named(format!("clients.{}", client.name))),
             None => chain.because_of(self.last_start(proc)),
         }
     }
@@ -202,13 +208,18 @@ impl Diagnosis<'_> {
         let since = self.ago(Nanos(session.0 + interval.0)).min(self.aftermath());
         self.disturbed_controller_link(proc, since).or_else(|| {
             let text = "its heartbeats are further apart than its session lasts".to_owned();
-            (interval >= session).then(|| Chain::new("short_session", text).setting(self.session_timeout()))
+            (interval >= session)
+                .then(|| Chain::new(CauseKind::ShortSession, text).setting(self.session_timeout()))
         })
     }
 
     pub(super) fn replaced_disk(&self, proc: ProcId) -> Option<Chain> {
         let (name, step) = (self.name(proc), self.past(proc).new_disk()?);
-        Some(Chain::new("new_disk", format!("{name} has another disk")).about(name).because(self.step(step)))
+        Some(
+            Chain::new(CauseKind::NewDisk, format!("{name} has another disk"))
+                .about(name)
+                .because(self.step(step)),
+        )
     }
 
     /// Returns the step that last started a node, if it changed settings.
@@ -222,13 +233,13 @@ impl Diagnosis<'_> {
         }
         let name = self.name(proc);
         let text = format!("{name} has another {}", changed.join(" and "));
-        Some(Chain::new("new_settings", text).about(name).because(self.step(step)))
+        Some(Chain::new(CauseKind::NewSettings, text).about(name).because(self.step(step)))
     }
 
     /// Explains a log directory that has failed in a node's present or last incarnation.
     pub(super) fn offline_dir(&self, proc: ProcId) -> Option<Chain> {
         let (name, reason) = (self.name(proc), self.past(proc).offline_dir.as_ref()?);
-        let chain = Chain::new("log_dir_offline", format!("on {name}, {reason}")).about(name);
+        let chain = Chain::new(CauseKind::LogDirOffline, format!("on {name}, {reason}")).about(name);
         Some(chain.because_of(self.broken_disk(proc).or_else(|| self.replaced_disk(proc))))
     }
 

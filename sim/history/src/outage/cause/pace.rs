@@ -1,6 +1,7 @@
 //! Why a client that gets its work done does not catch up.
 
 use client::consumer::Consumer;
+use reports::{CauseKind, Setting};
 use scenario::{ClientKind, Commit};
 use wire::sans_io::Nanos;
 use world::ProcId;
@@ -37,10 +38,11 @@ impl Diagnosis<'_> {
     pub(crate) fn sending_backlog(&self, proc: ProcId, backlog: Option<&Backlog>) -> Option<Chain> {
         backlog.map(|backlog| self.working_off(proc, backlog)).or_else(|| {
             let (name, producer) = (self.name(proc), self.world.client(proc)?.producer()?);
-            let limit = format!("max.in.flight.requests.per.connection={}", producer.config().max_in_flight);
+            let limit =
+                Setting::new("max.in.flight.requests.per.connection", producer.config().max_in_flight);
             let text =
                 format!("{name} has more to send than fits into the requests that it may have in flight");
-            let chain = Chain::new("request_pace", text).about(name).setting(limit);
+            let chain = Chain::new(CauseKind::RequestPace, text).about(name).setting(limit);
             producer.connections().any(|connection| connection.is_full).then_some(chain)
         })
     }
@@ -48,7 +50,7 @@ impl Diagnosis<'_> {
     fn working_off(&self, proc: ProcId, backlog: &Backlog) -> Chain {
         let name = self.name(proc);
         let text = format!("{name} is still working off what has piled up");
-        Chain::new("backlog", text).about(name).because(backlog.chain.clone())
+        Chain::new(CauseKind::Backlog, text).about(name).because(backlog.chain.clone())
     }
 
     /// Explains a client that reads its next records only when the transaction of the previous ones has ended.
@@ -69,9 +71,9 @@ impl Diagnosis<'_> {
             span(last.duration)
         );
         Some(
-            Chain::new("transaction_pace", text)
+            Chain::new(CauseKind::TransactionPace, text)
                 .about(name)
-                .setting(format!("transaction_size={transaction_size}")),
+                .setting(Setting::new("transaction_size", transaction_size)),
         )
     }
 
@@ -83,7 +85,7 @@ impl Diagnosis<'_> {
         );
         (is_synchronous && consumer.is_committing() && consumer.has_records()).then(|| {
             let text = format!("{} waits for a commit with each poll", self.name(proc));
-            Chain::new("commit_pace", text)
+            Chain::new(CauseKind::CommitPace, text)
                 .about(self.name(proc))
                 .setting(self.client_setting(proc, "max.poll.records"))
         })

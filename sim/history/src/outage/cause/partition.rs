@@ -5,6 +5,7 @@ use broker_core::event::PartitionState;
 use broker_core::replica::isr::{Follower, PendingIsr};
 use broker_core::replica::{ReplicaRole, ReplicaView};
 use client::TopicPartition;
+use reports::{CauseKind, Setting};
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -62,15 +63,17 @@ impl<'a> Diagnosis<'a> {
             Some(ReplicaRole::Leader) => None,
             None if observed().is_some() => None,
             role => Some(match self.offline_dir(leader).filter(|_| role != Some(ReplicaRole::Follower)) {
-                Some(reason) => {
-                    Chain::new("leader_offline", format!("the log of {partition} is offline on its leader"))
-                        .because(reason)
-                }
-                None => {
-                    Chain::new("stale_leader", format!("{name} does not know yet that it leads {partition}"))
-                        .about(name)
-                        .because_of(self.stale_metadata(leader))
-                }
+                Some(reason) => Chain::new(
+                    CauseKind::LeaderOffline,
+                    format!("the log of {partition} is offline on its leader"),
+                )
+                .because(reason),
+                None => Chain::new(
+                    CauseKind::StaleLeader,
+                    format!("{name} does not know yet that it leads {partition}"),
+                )
+                .about(name)
+                .because_of(self.stale_metadata(leader)),
             }),
         }
     }
@@ -84,7 +87,7 @@ impl<'a> Diagnosis<'a> {
         let is_deposed =
             self.leader_of(at) != Some(broker) && self.replica(broker, at)?.role == ReplicaRole::Leader;
         let text = format!("{} still takes itself for the {role}", self.name(broker));
-        is_deposed.then(|| Chain::new("stale_leader", text).because_of(self.stale_metadata(broker)))
+        is_deposed.then(|| Chain::new(CauseKind::StaleLeader, text).because_of(self.stale_metadata(broker)))
     }
 
     /// Explains a leader that is out of service and still leads.
@@ -98,13 +101,13 @@ impl<'a> Diagnosis<'a> {
         let (partition, name) = (self.partition_name(at), self.name(leader));
         if let Some(quorum) = self.no_quorum() {
             let text = format!("{partition} gets no new leader, although {}", reason.brief());
-            return Chain::new("leader_not_replaced", text).about(name).because(quorum);
+            return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(quorum);
         }
         if state.replicas.len() == 1 {
             return self.only_replica(at, name).because(reason);
         }
         let text = format!("{partition} gets a new leader only when the session of {name} has expired");
-        Chain::new("leader_session", text).about(name).setting(self.session_timeout()).because(reason)
+        Chain::new(CauseKind::LeaderSession, text).about(name).setting(self.session_timeout()).because(reason)
     }
 
     fn only_replica(&self, at: &TopicPartition, broker: &str) -> Chain {
@@ -114,7 +117,7 @@ impl<'a> Diagnosis<'a> {
             _ => "replication_factor",
         };
         let text = format!("{} has its only replica on {broker}", self.partition_name(at));
-        Chain::new("only_replica", text).about(&at.topic).setting(format!("{setting}=1"))
+        Chain::new(CauseKind::OnlyReplica, text).about(&at.topic).setting(Setting::new(setting, 1))
     }
 
     fn leaderless(&self, at: &TopicPartition, state: &PartitionState) -> Chain {
@@ -128,7 +131,7 @@ impl<'a> Diagnosis<'a> {
                 let text = format!(
                     "{partition} has no leader, and no replica is known to have all committed records"
                 );
-                Chain::new("no_leader", text).about(&at.topic).setting(unclean)
+                Chain::new(CauseKind::NoLeader, text).about(&at.topic).setting(unclean)
             }
             (replicas, ids) => {
                 let text = format!(
@@ -137,12 +140,12 @@ impl<'a> Diagnosis<'a> {
                 );
                 match ids.len() < replicas.len() {
                     true => Chain::new(
-                        "no_leader",
+                        CauseKind::NoLeader,
                         format!("{text}: the other replicas may lack committed records"),
                     )
                     .about(&at.topic)
                     .setting(unclean),
-                    false => Chain::new("no_leader", text).about(&at.topic),
+                    false => Chain::new(CauseKind::NoLeader, text).about(&at.topic),
                 }
             }
         };
@@ -182,14 +185,16 @@ impl<'a> Diagnosis<'a> {
         let (partition, name) = (self.partition_name(at), self.name(leader));
         if let Some(reason) = self.slow_disk(leader) {
             return Some(
-                Chain::new("leader_disk", format!("{partition} waits for the disk of its leader"))
+                Chain::new(CauseKind::LeaderDisk, format!("{partition} waits for the disk of its leader"))
                     .because(reason),
             );
         }
         let (fsync, replicas) = (self.scenario.cluster.host.fsync, self.world.node(leader)?.replicas()?);
         if fsync.high.0 >= Nanos::from_millis(20).0 && replicas.awaits_sync(&at.topic, at.partition) {
-            let chain =
-                Chain::new("flush", format!("{partition} waits for a sync on {name}, which takes {fsync}"));
+            let chain = Chain::new(
+                CauseKind::Flush,
+                format!("{partition} waits for a sync on {name}, which takes {fsync}"),
+            );
             return Some(chain.about(&at.topic).setting(self.topic_setting(&at.topic, "flush.messages")));
         }
         self.busy_node(leader)
@@ -207,7 +212,7 @@ impl<'a> Diagnosis<'a> {
             (self.partition_name(at), replica.isr.len(), replica.followers.len() + 1);
         let text = format!("{partition} has only {size} of {all} replicas in sync");
         let (chain, setting) =
-            (Chain::new("below_min_isr", text), self.topic_setting(&at.topic, "min.insync.replicas"));
+            (Chain::new(CauseKind::BelowMinIsr, text), self.topic_setting(&at.topic, "min.insync.replicas"));
         Some(chain.about(&at.topic).setting(setting).because_of(Chain::together(reasons)))
     }
 
@@ -221,7 +226,7 @@ impl<'a> Diagnosis<'a> {
         let now = self.not_fetching(at, leader, follower).or_else(|| self.not_eligible(follower.id));
         now.or_else(|| {
             let text = format!("{} cannot change the ISR without the controller", self.name(leader));
-            Some(Chain::new("isr_change", text).because(self.no_controller_for(leader)?))
+            Some(Chain::new(CauseKind::IsrChange, text).because(self.no_controller_for(leader)?))
         })
         .or_else(|| self.catching_up(at, leader, follower))
     }
@@ -246,15 +251,19 @@ impl<'a> Diagnosis<'a> {
         if let Some(controller) = self.no_controller_for(leader).filter(|_| is_proposed || is_gone) {
             let state = reason.map_or(String::new(), |reason| format!(", although {}", reason.brief()));
             let text = format!("{waits}, which only the controller can remove from the ISR{state}");
-            return Some(Chain::new("isr_change", text).about(&name).because(controller));
+            return Some(Chain::new(CauseKind::IsrChange, text).about(&name).because(controller));
         }
         let lag = self.node_setting(Some(leader), "replica.lag.time.max.ms");
         let (kind, text, setting) = match (replica.isr.contains(&follower.id), is_gone) {
-            (true, true) => {
-                ("follower_session", "stays in the ISR until its session has expired", self.session_timeout())
+            (true, true) => (
+                CauseKind::FollowerSession,
+                "stays in the ISR until its session has expired",
+                self.session_timeout(),
+            ),
+            (true, false) => {
+                (CauseKind::FollowerLag, "stays in the ISR until it has lagged for too long", lag)
             }
-            (true, false) => ("follower_lag", "stays in the ISR until it has lagged for too long", lag),
-            (false, _) => ("follower_lag", "is out of the ISR, but still counts as caught up", lag),
+            (false, _) => (CauseKind::FollowerLag, "is out of the ISR, but still counts as caught up", lag),
         };
         Some(
             Chain::new(kind, format!("{waits}, which {text}"))
@@ -279,7 +288,7 @@ impl<'a> Diagnosis<'a> {
             let text =
                 format!("{} has outdated metadata about {}", self.name(behind), self.partition_name(at));
             Some(
-                Chain::new("stale_metadata", text)
+                Chain::new(CauseKind::StaleMetadata, text)
                     .about(self.name(behind))
                     .because(self.no_controller_for(behind)?),
             )
@@ -321,8 +330,9 @@ impl<'a> Diagnosis<'a> {
                         Chain::gravest([proc, leader].into_iter().filter_map(|it| self.stale_metadata(it)))
                     })
                     .or_else(|| self.broken_disk(leader).or_else(|| self.broken_disk(proc)));
-                let chain = Chain::new("catching_up", format!("{} has not caught up yet", self.name(proc)))
-                    .about(self.name(proc));
+                let chain =
+                    Chain::new(CauseKind::CatchingUp, format!("{} has not caught up yet", self.name(proc)))
+                        .about(self.name(proc));
                 reason.map(|reason| chain.because(reason)).or_else(|| self.slow_fetcher(proc))
             },
         )
@@ -341,7 +351,7 @@ impl<'a> Diagnosis<'a> {
         } else {
             return None;
         };
-        let chain = Chain::new("slow_fetcher", format!("the fetches of {name} {text}")).about(name);
+        let chain = Chain::new(CauseKind::SlowFetcher, format!("the fetches of {name} {text}")).about(name);
         Some(chain.setting(self.node_setting(Some(follower), setting)))
     }
 
@@ -353,7 +363,7 @@ impl<'a> Diagnosis<'a> {
             _ => return None,
         };
         let chain = Chain::new(
-            "replication_throttle",
+            CauseKind::ReplicationThrottle,
             format!("the replication to {} is throttled", self.name(follower)),
         );
         let step = self

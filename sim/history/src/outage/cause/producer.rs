@@ -3,6 +3,7 @@
 use client::TopicPartition;
 use client::config::Acks;
 use client::producer::Producer;
+use reports::{CauseKind, Setting};
 use scenario::ClientKind;
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
@@ -35,6 +36,15 @@ impl Diagnosis<'_> {
                 Some(producer) => self.running_producer_wait(proc, producer, since, partition),
                 None => self.unseen_producer_wait(proc, failed?, since),
             })
+            .unwrap_or_else(Chain::unknown)
+    }
+
+    /// Explains a program whose messages for a partition have been waiting since a time. Its timers cannot be seen.
+    pub(crate) fn program_wait(&self, proc: ProcId, at: &TopicPartition, since: SimTime) -> Chain {
+        (self.not_running(proc))
+            .or_else(|| self.held_by_intercept(proc, since))
+            .or_else(|| self.not_committing(at))
+            .or_else(|| self.out_of_touch(proc, self.replicas_of(at), since))
             .unwrap_or_else(Chain::unknown)
     }
 
@@ -128,7 +138,7 @@ impl Diagnosis<'_> {
             .or_else(|| self.uninformed(client));
         let name = self.name(client.proc);
         let text = format!("{name} waits for the metadata of topic {}", self.qualify(&topic.name));
-        Some(Chain::new("no_metadata", text).about(name).because_of(reason))
+        Some(Chain::new(CauseKind::NoMetadata, text).about(name).because_of(reason))
     }
 
     /// Explains an idempotent producer that has no id. Brokers get blocks of ids from the controller.
@@ -139,7 +149,9 @@ impl Diagnosis<'_> {
             .find_map(|(broker, _)| self.no_controller_for(broker))
             .or_else(|| self.uninformed(client))
             .or_else(|| self.lost_controller_request());
-        Chain::new("no_producer_id", format!("{name} waits for a producer id")).about(name).because_of(reason)
+        Chain::new(CauseKind::NoProducerId, format!("{name} waits for a producer id"))
+            .about(name)
+            .because_of(reason)
     }
 
     /// Explains a partition that is healthy, but shares its requests with one that is not. A broker responds to a request
@@ -162,7 +174,7 @@ impl Diagnosis<'_> {
             self.slow_disk(it).or_else(|| self.slow_network(it, leader)).or_else(|| self.slow_fetcher(it))
         })?;
         let text = format!("the high watermark of {} waits for slow followers", self.partition_name(at));
-        Some(Chain::new("slow_replication", text).because(reason))
+        Some(Chain::new(CauseKind::SlowReplication, text).because(reason))
     }
 
     /// Explains a producer that gives up on requests or batches that are merely slow.
@@ -173,8 +185,9 @@ impl Diagnosis<'_> {
         };
         let setting =
             ["request.timeout.ms", "delivery.timeout.ms", "max.block.ms"].into_iter().find(is_short)?;
-        let chain = Chain::new("short_timeout", format!("{name} gives up before the broker has responded"))
-            .about(name);
+        let chain =
+            Chain::new(CauseKind::ShortTimeout, format!("{name} gives up before the broker has responded"))
+                .about(name);
         Some(chain.setting(self.client_setting(client.proc, setting)))
     }
 
@@ -198,23 +211,23 @@ impl Diagnosis<'_> {
             ErrorCode::MESSAGE_TOO_LARGE => match self.client_size_limit(proc, failed) {
                 Some(setting) => {
                     let text = format!("the messages of {name} are larger than it may send");
-                    Chain::new("request_too_large", text)
+                    Chain::new(CauseKind::RequestTooLarge, text)
                         .about(name)
                         .setting(self.client_setting(proc, setting))
                 }
-                None => of_topic("too_large", "batches of this size", "max.message.bytes"),
+                None => of_topic(CauseKind::TooLarge, "batches of this size", "max.message.bytes"),
             },
             ErrorCode::RECORD_LIST_TOO_LARGE => {
-                of_topic("too_large", "batches that are larger than a segment", "segment.bytes")
+                of_topic(CauseKind::TooLarge, "batches that are larger than a segment", "segment.bytes")
             }
             ErrorCode::INVALID_RECORD
                 if self.topic_value(topic, "cleanup.policy").is_some_and(|it| it.contains("compact")) =>
             {
-                of_topic("no_key", "messages without a key", "cleanup.policy")
+                of_topic(CauseKind::NoKey, "messages without a key", "cleanup.policy")
             }
             ErrorCode::INVALID_TIMESTAMP => self.invalid_timestamp(proc, failed),
             ErrorCode::INVALID_TOPIC_EXCEPTION => {
-                Chain::new("invalid_topic", refuses("clients")).setting(format!("topic={topic}"))
+                Chain::new(CauseKind::InvalidTopic, refuses("clients")).setting(Setting::new("topic", topic))
             }
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER | ErrorCode::UNKNOWN_PRODUCER_ID => {
                 let at = TopicPartition { topic: failed.topic.clone(), partition: failed.partition? };
@@ -222,7 +235,7 @@ impl Diagnosis<'_> {
                     "{} lacks earlier batches of {name}, and responds with {error}",
                     self.partition_name(&at)
                 );
-                Chain::new("lost_sequence", text).because(self.lost_records(&at)?)
+                Chain::new(CauseKind::LostSequence, text).because(self.lost_records(&at)?)
             }
             _ => return self.rejection(proc, error),
         })
@@ -255,7 +268,7 @@ impl Diagnosis<'_> {
             "{} refuses timestamps that are so far {side} its leader's clock with INVALID_TIMESTAMP",
             self.partition_name(&at)
         );
-        let chain = Chain::new("invalid_timestamp", text)
+        let chain = Chain::new(CauseKind::InvalidTimestamp, text)
             .about(&at.topic)
             .setting(self.topic_setting(&at.topic, setting));
         let wrong = [Some(proc), leader].into_iter().flatten().max_by_key(|proc| skew(*proc).abs());
@@ -267,7 +280,9 @@ impl Diagnosis<'_> {
         let side = if skew > 0 { "ahead" } else { "behind" };
         let text = format!("the clock of {name} is {} {side}", super::span(Nanos(skew.unsigned_abs())));
         (skew.unsigned_abs() >= HARMFUL_SKEW.0).then(|| {
-            Chain::new("wrong_clock", text).about(name).because_of(self.step_if(self.past(proc).clock))
+            Chain::new(CauseKind::WrongClock, text)
+                .about(name)
+                .because_of(self.step_if(self.past(proc).clock))
         })
     }
 }

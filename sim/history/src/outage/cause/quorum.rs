@@ -2,6 +2,7 @@
 
 use broker_core::raft::{Raft, ReplicaKey};
 use checkers::Checker;
+use reports::CauseKind;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime};
 
@@ -46,7 +47,7 @@ impl Diagnosis<'_> {
             let own = ReplicaKey::new(node.config().node_id, node.raft().directory_id());
             key.filter(|key| !key.matches(own)).map(|_| {
                 let text = format!("{name} has a new directory id, and is no voter with it");
-                Chain::new("not_a_voter", text)
+                Chain::new(CauseKind::NotAVoter, text)
                     .about(name)
                     .because_of(self.step_if(self.past(proc).new_disk()))
             })
@@ -78,7 +79,7 @@ impl Diagnosis<'_> {
             1 => "there is no active controller".to_owned(),
             all => format!("the controller quorum needs {majority} of its {all} voters, and has {present}"),
         };
-        Some(Chain::new("no_quorum", text).because_of(Chain::together(missing)))
+        Some(Chain::new(CauseKind::NoQuorum, text).because_of(Chain::together(missing)))
     }
 
     /// Explains a quorum that has a majority but no leader.
@@ -88,7 +89,8 @@ impl Diagnosis<'_> {
         let past = pairs().filter_map(|(a, b)| self.disturbed_since(a, b, since));
         let slow = || pairs().find_map(|(a, b)| self.slow_disk(a).or_else(|| self.slow_network(a, b)));
         let reason = Chain::gravest(missing.into_iter().chain(past)).or_else(slow);
-        Chain::new("quorum_election", "the controllers are electing a leader".to_owned()).because_of(reason)
+        Chain::new(CauseKind::QuorumElection, "the controllers are electing a leader".to_owned())
+            .because_of(reason)
     }
 
     /// Explains why a broker gets no metadata, and its heartbeats and ISR changes get no response.
@@ -106,7 +108,9 @@ impl Diagnosis<'_> {
         if own.cluster_id() != theirs.cluster_id() {
             let text = format!("{name} has another cluster id than {controller}");
             let disks = [broker, leader].into_iter().filter_map(|proc| self.replaced_disk(proc));
-            return Some(Chain::new("cluster_id", text).about(name).because_of(Chain::gravest(disks)));
+            return Some(
+                Chain::new(CauseKind::ClusterId, text).about(name).because_of(Chain::gravest(disks)),
+            );
         }
         self.lost_metadata().filter(|_| own.image().offset >= theirs.raft().log_end_offset())
     }
@@ -123,8 +127,11 @@ impl Diagnosis<'_> {
         let disks =
             Chain::together(self.controllers().filter_map(|proc| self.replaced_disk(proc)).collect())?;
         Some(
-            Chain::new("metadata_lost", "the controllers have lost the cluster's metadata".to_owned())
-                .because(disks),
+            Chain::new(
+                CauseKind::MetadataLost,
+                "the controllers have lost the cluster's metadata".to_owned(),
+            )
+            .because(disks),
         )
     }
 
@@ -134,7 +141,7 @@ impl Diagnosis<'_> {
         let faults =
             brokers.filter_map(|(broker, _)| self.out_of_touch(broker, self.controllers(), self.aftermath()));
         let text = "the brokers have not had the controller's response yet".to_owned();
-        Some(Chain::new("controller_request", text).because(Chain::gravest(faults)?))
+        Some(Chain::new(CauseKind::ControllerRequest, text).because(Chain::gravest(faults)?))
     }
 
     /// Explains why a broker's exchange with the controllers was interrupted since `since`, or is slow.

@@ -1,6 +1,7 @@
 //! Why a disk, a host's network interface or a load balancer keeps a process waiting.
 
 use broker_core::node::Node;
+use reports::{CauseKind, Setting};
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -18,8 +19,8 @@ impl Diagnosis<'_> {
         self.slow_disk_faults(proc).filter(|it| it.until.is_none()).find_map(|fault| {
             let (name, started) =
                 (self.name(proc), disk.started_faults().find(|it| How::Disk(it.kind) == fault.how)?);
-            let chain =
-                Chain::new("slow_disk", format!("on the disk of {name}, {}", started.kind)).about(name);
+            let chain = Chain::new(CauseKind::SlowDisk, format!("on the disk of {name}, {}", started.kind))
+                .about(name);
             Some(chain.because_of(self.step_if(fault.step)))
         })
     }
@@ -39,14 +40,14 @@ impl Diagnosis<'_> {
         let space =
             dirs.iter().filter_map(|dir| disk.space(dir)).find(|it| it.usable < NO_ROOM.min(it.total / 2))?;
         let chain = Chain::new(
-            "disk_full",
+            CauseKind::DiskFull,
             format!("the logs of {name} have filled its disk of {}", size(space.total)),
         )
         .about(name);
         Some(match self.past(proc).disk_size {
             Some(step) => chain.because(self.step(step)),
             None => chain
-                .setting(format!("cluster.host.disk={}", size(space.total)))
+                .setting(Setting::new("cluster.host.disk", size(space.total)))
                 .perhaps_because(self.running_reassignment()),
         })
     }
@@ -65,7 +66,7 @@ impl Diagnosis<'_> {
         };
         let repeated = self.past(proc).recovery.filter(|it| it.attempt > 1 && replicas.recovery().is_some());
         let Some(Recovery { attempt, duration, .. }) = repeated else {
-            return Some(self.after_restart(proc, "log_recovery", text));
+            return Some(self.after_restart(proc, CauseKind::LogRecovery, text));
         };
 
         let again = format!(
@@ -73,8 +74,8 @@ impl Diagnosis<'_> {
             span(duration),
             if attempt == 2 { "once".to_owned() } else { format!("{} times", attempt - 1) }
         );
-        let reason = self.after_restart(proc, "recovery_restarted", again);
-        Some(Chain::new("log_recovery", text).about(name).because(reason))
+        let reason = self.after_restart(proc, CauseKind::RecoveryRestarted, again);
+        Some(Chain::new(CauseKind::LogRecovery, text).about(name).because(reason))
     }
 
     pub(super) fn saturated_host(&self, proc: ProcId) -> Option<Chain> {
@@ -85,10 +86,10 @@ impl Diagnosis<'_> {
                 "{name} has more to {verb} than its bandwidth allows, and frames queue for {}",
                 span(queue)
             );
-            let chain = Chain::new("bandwidth", text).about(name);
+            let chain = Chain::new(CauseKind::Bandwidth, text).about(name);
             let load = self.running_reassignment().or_else(|| self.returning_broker());
             chain
-                .setting(format!("cluster.host.bandwidth={}/s", size(wait.bytes_per_second)))
+                .setting(Setting::new("cluster.host.bandwidth", format!("{}/s", size(wait.bytes_per_second))))
                 .perhaps_because(load)
         })
     }
@@ -98,7 +99,10 @@ impl Diagnosis<'_> {
         let step = partitions
             .any(|it| it.is_reassigning())
             .then(|| self.command("kafka-reassign-partitions", &["--execute"]))??;
-        Some(Chain::new("reassignment", "a reassignment is copying replicas".to_owned()).because(step))
+        Some(
+            Chain::new(CauseKind::Reassignment, "a reassignment is copying replicas".to_owned())
+                .because(step),
+        )
     }
 
     /// Explains a broker that is copying what it has missed while it was away.
@@ -110,7 +114,7 @@ impl Diagnosis<'_> {
                 .node_proc(*id)
                 .filter(|proc| self.past(*proc).end().is_some_and(|end| end.until.is_some()))?;
             let text = format!("{} is copying the records that it lacks", self.name(proc));
-            self.not_running(proc).is_none().then(|| self.after_restart(proc, "catching_up", text))
+            self.not_running(proc).is_none().then(|| self.after_restart(proc, CauseKind::CatchingUp, text))
         })
     }
 
@@ -121,9 +125,9 @@ impl Diagnosis<'_> {
             "a load balancer has forgotten the idle connection of {name} to {}, and drops its data silently",
             self.name(to)
         );
-        let chain = Chain::new("idle_timeout", text)
+        let chain = Chain::new(CauseKind::IdleTimeout, text)
             .about(name)
-            .setting(format!("idle_timeout={}", scenario::Duration(timeout.0)));
+            .setting(Setting::new("idle_timeout", scenario::Duration(timeout.0)));
         let step = [(from, to), (to, from)].into_iter().find_map(|(from, to)| {
             let ((a, b), links) = (self.hosts(from, to), self.world.links());
             let is_changed = links.spec(a, b).idle_timeout != links.initial(a, b).idle_timeout;
@@ -138,9 +142,9 @@ impl Diagnosis<'_> {
         let waiting = self.world.waiting_inputs(proc);
         (waiting as u64 * (cost.request.0 + cost.per_kib.0) >= LONG_QUEUE.0).then(|| {
             let text = format!("{waiting} requests wait for {name}, which needs {} for each", cost.request);
-            Chain::new("busy_node", text)
+            Chain::new(CauseKind::BusyNode, text)
                 .about(name)
-                .setting(format!("cluster.host.request={}", cost.request))
+                .setting(Setting::new("cluster.host.request", cost.request))
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use reports::{CauseKind, Setting};
 use wire::ErrorCode;
 use world::ProcId;
 
@@ -15,13 +16,14 @@ impl Diagnosis<'_> {
     pub(super) fn missing(&self, topic: &str, partition: Option<i32>) -> Chain {
         let (name, count) = (self.qualify(topic), self.partition_count(topic));
         if let Some(partition) = partition.filter(|_| count > 0) {
-            let chain = Chain::new("no_partition", format!("topic {name} has no partition {partition}"));
+            let chain =
+                Chain::new(CauseKind::NoPartition, format!("topic {name} has no partition {partition}"));
             return match self.recreated(topic) {
                 Some(reason) => chain.because(reason),
-                None => chain.setting(format!("partitions={count}")),
+                None => chain.setting(Setting::new("partitions", count)),
             };
         }
-        let chain = Chain::new("no_topic", format!("topic {name} does not exist"));
+        let chain = Chain::new(CauseKind::NoTopic, format!("topic {name} does not exist"));
         if let Some(step) = self.deletion(topic) {
             return chain.because(step);
         }
@@ -44,12 +46,12 @@ impl Diagnosis<'_> {
     /// Explains why brokers cannot create a topic whose replication factor is the setting `replicas`.
     fn not_created(&self, replicas: &str) -> Option<Chain> {
         let (setting, brokers) = (self.node_setting(None, replicas), self.scenario.cluster.brokers());
-        let needed = setting.rsplit('=').next().and_then(|value| value.parse().ok()).unwrap_or(1);
+        let needed = setting.number().unwrap_or(1);
         let absent: Vec<Chain> = brokers.iter().filter_map(|id| self.not_eligible(*id)).collect();
         let available = brokers.len() - absent.len();
         if available < needed {
             let text = format!("it needs {needed} brokers to be created, and the cluster has {available}");
-            let reason = Chain::new("too_few_brokers", text).setting(setting);
+            let reason = Chain::new(CauseKind::TooFewBrokers, text).setting(setting);
             return Some(reason.perhaps_because(Chain::gravest(absent).filter(|_| brokers.len() >= needed)));
         }
         self.lost_metadata()
@@ -75,8 +77,9 @@ impl Diagnosis<'_> {
         let is_automatic = self.node_value(None, AUTO_CREATE) == Some("true")
             && !self.has_command_after(&deletion, "kafka-topics", &["--create", topic]);
         let chain = match is_automatic {
-            true => Chain::new("recreated", format!("{text} when a client asked for it")).setting(setting),
-            false => Chain::new("recreated", text),
+            true => Chain::new(CauseKind::Recreated, format!("{text} when a client asked for it"))
+                .setting(setting),
+            false => Chain::new(CauseKind::Recreated, text),
         };
         Some(chain.about(topic).because(deletion))
     }

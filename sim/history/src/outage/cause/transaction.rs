@@ -4,6 +4,7 @@ use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::coordinator::transaction::TransactionState;
 use client::workload::ProducerCall;
 use client::{Process, TopicPartition};
+use reports::{CauseKind, Setting};
 use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
@@ -31,7 +32,7 @@ impl<'a> Diagnosis<'a> {
         let reason =
             self.not_committing(&at).filter(|it| it.is_explained() || self.partition_state(&at).is_some())?;
         let text = format!("the transactional id {id} has no coordinator that can store its state");
-        Some(Chain::new("no_transaction_coordinator", text).because(reason))
+        Some(Chain::new(CauseKind::NoTransactionCoordinator, text).because(reason))
     }
 
     /// Explains why a producer's requests to its transaction coordinator do not succeed.
@@ -62,7 +63,7 @@ impl<'a> Diagnosis<'a> {
         let group = self.world.client(client.proc)?.consumer()?.config().group.as_deref()?;
         let (name, reason) = (self.name(client.proc), self.no_group_coordinator(group)?);
         let text = format!("{name} waits for the response to its TxnOffsetCommit request");
-        Some(Chain::new("offset_commit", text).about(name).because(reason))
+        Some(Chain::new(CauseKind::OffsetCommit, text).about(name).because(reason))
     }
 
     /// Explains a clock that has made a transaction seem older than `timeout`. Any replica may have been its coordinator.
@@ -76,7 +77,7 @@ impl<'a> Diagnosis<'a> {
             let (past, name) = (self.past(node), self.name(node));
             let (_, skew) = past.wrong_clock.filter(|(at, skew)| *at >= began && is_enough(skew.0))?;
             let text = format!("the clock of {name} was wrong by {}", super::span(skew));
-            Some(Chain::new("wrong_clock", text).about(name).because(self.step(past.clock?)))
+            Some(Chain::new(CauseKind::WrongClock, text).about(name).because(self.step(past.clock?)))
         }))
     }
 
@@ -100,7 +101,7 @@ impl<'a> Diagnosis<'a> {
         let text =
             format!("the transaction of {id} is in {}, and its markers are not all written", state.name());
         let reason = reason.or_else(|| self.no_controller_for(coordinator)).or_else(past)?;
-        Some(Chain::new("markers", text).because(reason))
+        Some(Chain::new(CauseKind::Markers, text).because(reason))
     }
 
     /// Explains a transactional client that waits in a call of its producer, or keeps aborting.
@@ -123,7 +124,7 @@ impl<'a> Diagnosis<'a> {
             let text = format!("{name} does not get its transaction through");
             return sending
                 .filter(|_| has_failed || producer.is_blocked())
-                .map(|it| Chain::new("transaction_fails", text).about(name).because(it));
+                .map(|it| Chain::new(CauseKind::TransactionFails, text).about(name).because(it));
         };
         let group = process
             .consumer()
@@ -146,13 +147,17 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| self.aborts_everything(proc))
             .or_else(|| self.transaction_pace(proc))
             .or_else(|| self.long_backoff(&client))?;
-        Some(Chain::new("transaction_call", format!("{name} waits in {call}")).about(name).because(reason))
+        Some(
+            Chain::new(CauseKind::TransactionCall, format!("{name} waits in {call}"))
+                .about(name)
+                .because(reason),
+        )
     }
 
     fn aborts_everything(&self, proc: ProcId) -> Option<Chain> {
         matches!(self.client_of(proc)?.kind, ClientKind::Transactional { abort_every: 1, .. }).then(|| {
-            Chain::new("aborts", format!("{} aborts every transaction", self.name(proc)))
-                .setting("abort_every=1".to_owned())
+            Chain::new(CauseKind::Aborts, format!("{} aborts every transaction", self.name(proc)))
+                .setting(Setting::new("abort_every", "1"))
         })
     }
 
@@ -165,7 +170,10 @@ impl<'a> Diagnosis<'a> {
             "the open transaction of {owner} holds the last stable offset of {} at {offset}",
             self.partition_name(at)
         );
-        Some(Chain::new("open_transaction", text).because_of(id.and_then(|id| self.not_ending(id, at))))
+        Some(
+            Chain::new(CauseKind::OpenTransaction, text)
+                .because_of(id.and_then(|id| self.not_ending(id, at))),
+        )
     }
 
     /// Explains why a transaction does not end.
@@ -198,7 +206,7 @@ impl<'a> Diagnosis<'a> {
         let text =
             "the coordinator aborts it only when it has timed out, or a producer with the same id starts"
                 .to_owned();
-        let chain = Chain::new("transaction_timeout", text).about(self.name(proc));
+        let chain = Chain::new(CauseKind::TransactionTimeout, text).about(self.name(proc));
         let clock = coordinator
             .filter(|it| self.world.clock_skew(self.world.host_of(*it)) < 0)
             .and_then(|it| self.wrong_clock(it));
@@ -217,7 +225,7 @@ impl<'a> Diagnosis<'a> {
                 "{} has no transaction open, so only its next one or the timeout ends it",
                 self.name(proc)
             );
-            Chain::new("forgotten_transaction", text)
+            Chain::new(CauseKind::ForgottenTransaction, text)
                 .about(self.name(proc))
                 .setting(self.client_setting(proc, "transaction.timeout.ms"))
         })
@@ -250,14 +258,15 @@ impl<'a> Diagnosis<'a> {
                     .or_else(|| self.brokers().find_map(|broker| self.slow_network(proc, broker)))
             });
         let text = "only its mirror ends it before it has timed out".to_owned();
-        let chain = Chain::new("mirror_transaction", text).setting("transaction.timeout.ms".to_owned());
+        let chain =
+            Chain::new(CauseKind::MirrorTransaction, text).setting(Setting::named("transaction.timeout.ms"));
         Some(chain.because(Chain::gravest(reasons)?))
     }
 
     /// Explains a transaction that is open in a log, although its coordinator has ended it or does not know it.
     fn hanging(&self, id: &str, at: &TopicPartition, proc: Option<ProcId>) -> Option<Chain> {
         let chain = Chain::new(
-            "hanging_transaction",
+            CauseKind::HangingTransaction,
             "its coordinator does not know it as open, so nothing will end it".to_owned(),
         );
         let verification = "transaction.partition.verification.enable";
@@ -285,9 +294,9 @@ impl<'a> Diagnosis<'a> {
         };
         if let Some(rival) = self.world.procs().filter(|it| self.world.client(*it).is_some()).find(is_rival) {
             let text = format!("{} has taken over its transactional id", self.name(rival));
-            let chain = Chain::new("same_transactional_id", text)
+            let chain = Chain::new(CauseKind::SameTransactionalId, text)
                 .about(name)
-                .setting(format!("transactional.id={id}"));
+                .setting(Setting::new("transactional.id", id));
             return Some(chain.perhaps_because(self.last_start(rival)));
         }
 
@@ -316,7 +325,7 @@ impl<'a> Diagnosis<'a> {
                 .filter(|_| past.pause().is_some_and(|it| it.until >= Some(began)))
         });
         let brokers = self.brokers().filter_map(|node| self.disturbed_since(proc, node, began));
-        let chain = Chain::new("transaction_timed_out", text)
+        let chain = Chain::new(CauseKind::TransactionTimedOut, text)
             .about(name)
             .setting(self.client_setting(proc, "transaction.timeout.ms"));
         Some(

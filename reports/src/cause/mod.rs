@@ -1,28 +1,31 @@
-//! Why something happened: the chain of causes that rules have found.
+//! Why something happened: the chain of causes behind it.
+
+mod kind;
+
+use std::fmt;
+use std::str::FromStr;
+
+pub use kind::CauseKind;
 
 /// A link in the chain of causes.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Cause {
-    /// A stable name for the kind of cause, such as `below_min_isr`.
-    pub kind: &'static str,
+    pub kind: CauseKind,
     /// A clause in the present tense, without a capital or a full stop.
     pub text: String,
     /// The node, client or topic that it is about.
     pub actor: Option<String>,
     /// The step that it is.
     pub step: Option<CausingStep>,
-    /// The setting that decides it, as `name=value`.
-    pub setting: Option<String>,
+    /// The setting that decides it.
+    pub setting: Option<Setting>,
     /// True for a step that is in a [`Proof`](crate::Proof). Any other step is only a likely cause.
     pub is_proved: bool,
 }
 
 impl Cause {
-    /// The kind of the link that ends a chain whose reason was not found.
-    pub const UNKNOWN: &str = "unknown";
-
     pub fn is_unknown(&self) -> bool {
-        self.kind == Cause::UNKNOWN
+        self.kind == CauseKind::Unknown
     }
 
     /// Returns true if a chain may end with this cause.
@@ -39,6 +42,39 @@ impl Cause {
     /// Returns true if two causes differ only in their figures, partitions and processes.
     pub fn is_like(&self, other: &Cause) -> bool {
         (self.kind, &self.step, &self.setting) == (other.kind, &other.step, &other.setting)
+    }
+}
+
+/// A setting of Kafka, or a key of the scenario. It is displayed as `name=value`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Setting {
+    pub name: String,
+    /// `None` if the value is unknown, secret or too long to show.
+    pub value: Option<String>,
+}
+
+impl Setting {
+    pub fn new(name: impl Into<String>, value: impl fmt::Display) -> Setting {
+        Setting { name: name.into(), value: Some(value.to_string()) }
+    }
+
+    /// Returns a setting without a value.
+    pub fn named(name: impl Into<String>) -> Setting {
+        Setting { name: name.into(), value: None }
+    }
+
+    /// Returns the value, if it is a number.
+    pub fn number<N: FromStr>(&self) -> Option<N> {
+        self.value.as_ref()?.parse().ok()
+    }
+}
+
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.value {
+            Some(value) => write!(f, "{}={value}", self.name),
+            None => f.write_str(&self.name),
+        }
     }
 }
 

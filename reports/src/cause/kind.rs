@@ -1,0 +1,207 @@
+//! The kinds of links in a chain of causes.
+
+/// The kind of a [`Cause`](super::Cause). Its name in snake case is part of the JSON formats, and must not change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum CauseKind {
+    /// Ends a chain whose reason was not found.
+    #[default]
+    Unknown,
+    /// A step of the scenario.
+    Step,
+    /// A fact of a film, in its story.
+    Event,
+    /// A setting that allows what has happened, in a story.
+    Setting,
+
+    // --- a client and its connections
+    Backoff,
+    CommitPace,
+    HalfOpen,
+    Intercepted,
+    MetadataAge,
+    MetadataMismatch,
+    NoBootstrap,
+    NoBroker,
+    NoConnection,
+    NoLogin,
+    NoResponse,
+    NoSuchBroker,
+    Quota,
+    RequestPace,
+    Retrying,
+    StaleClient,
+    StaleMetadata,
+    TransactionPace,
+
+    // --- producers
+    InvalidTimestamp,
+    InvalidTopic,
+    LostSequence,
+    NoKey,
+    NoMetadata,
+    NoProducerId,
+    RequestTooLarge,
+    ShortTimeout,
+    SlowReplication,
+    TooLarge,
+
+    // --- consumers
+    Backlog,
+    Busy,
+    Closing,
+    Commit,
+    FetchMinBytes,
+    FirstPosition,
+    FollowerRead,
+    LateReader,
+    LogShorter,
+    LongFetch,
+    OffsetReset,
+    OldTimestamps,
+    Processing,
+    RecordsDeleted,
+    Retention,
+    SlowRecord,
+    TooSlow,
+    UncleanElection,
+
+    // --- groups
+    AbandonedMember,
+    AssignmentInterval,
+    CoordinatorMoved,
+    CoordinatorUnknown,
+    InitialRebalanceDelay,
+    LongPoll,
+    MemberBusy,
+    MemberJoined,
+    MemberLeft,
+    MemberSession,
+    MemberUnknown,
+    NewPartition,
+    NoCommittedOffset,
+    NoCoordinator,
+    NoOffsets,
+    NotAMember,
+    OffsetsDeleted,
+    OffsetsExpired,
+    PollInterval,
+    Rebalance,
+    RebalanceHeartbeat,
+    RevocationCommit,
+    TopicsChanged,
+    Unverified,
+    WrongClock,
+
+    // --- transactions
+    Aborts,
+    ForgottenTransaction,
+    HangingTransaction,
+    Markers,
+    MirrorTransaction,
+    NoTransactionCoordinator,
+    OffsetCommit,
+    OpenTransaction,
+    SameTransactionalId,
+    TransactionCall,
+    TransactionFails,
+    TransactionTimedOut,
+    TransactionTimeout,
+
+    // --- errors that end a process, or that it gets whatever it does
+    Authentication,
+    CommitTooLarge,
+    Crashed,
+    Denied,
+    FatalRecord,
+    FirstAcl,
+    GroupFull,
+    Halted,
+    IdExpired,
+    InvalidSessionTimeout,
+    MirrorTooLarge,
+    NoReset,
+    OtherAssignor,
+    OtherProtocol,
+    RegistrationTimeout,
+    SameInstanceId,
+    TaskFailed,
+    TimeoutTooLong,
+
+    // --- topics and partitions
+    BelowMinIsr,
+    CatchingUp,
+    Flush,
+    FollowerLag,
+    FollowerSession,
+    IsrChange,
+    LeaderDisk,
+    LeaderNotReplaced,
+    LeaderOffline,
+    LeaderSession,
+    NoLeader,
+    NoPartition,
+    NoTopic,
+    OnlyReplica,
+    OutOfSync,
+    Recreated,
+    ReplicationThrottle,
+    SlowFetcher,
+    StaleLeader,
+    TooFewBrokers,
+
+    // --- processes and nodes
+    AdminClient,
+    AwaitsController,
+    Down,
+    EndOfRun,
+    Exited,
+    Fenced,
+    LogDirOffline,
+    NewDisk,
+    NewSettings,
+    NotStarted,
+    OldSession,
+    Paused,
+    RegistrationRefused,
+    ShortSession,
+    Starting,
+    Stopping,
+    Unregistered,
+
+    // --- the quorum
+    ClusterId,
+    ControllerRequest,
+    MetadataLost,
+    NoQuorum,
+    NotAVoter,
+    QuorumElection,
+
+    // --- networks, disks and processors
+    Bandwidth,
+    BusyNode,
+    Cut,
+    DiskFull,
+    IdleTimeout,
+    LogRecovery,
+    OldAddress,
+    Reassignment,
+    RecoveryRestarted,
+    SlowDisk,
+    SlowLink,
+    Unresolved,
+    WrongAddress,
+
+    // --- faults that have ended
+    DiskFault,
+    WasCut,
+    WasDown,
+    WasPaused,
+}
+
+impl CauseKind {
+    /// Returns the kind's name in JSON, such as `below_min_isr`.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+}
