@@ -100,6 +100,38 @@ impl Interval {
         }
     }
 
+    /// Takes in a later outage of the same client, which a wait has joined to this one.
+    pub fn absorb(&mut self, later: Interval) {
+        assert!(self.to <= later.from, "the outages were apart");
+        if later.current.is_some() {
+            self.extend_phase(self.to);
+            self.cluster_prefix = later.cluster_prefix;
+        }
+
+        self.to = later.to;
+        self.messages += later.messages;
+        self.failed += later.failed;
+        self.indefinite += later.indefinite;
+        self.longest_wait = self.longest_wait.max(later.longest_wait);
+        self.last_failure = self.last_failure.max(later.last_failure);
+        later.partitions.iter().for_each(|partition| self.add_partition(partition));
+
+        self.errors.reported.absorb(&later.errors.reported);
+        self.errors.failed.absorb(&later.errors.failed);
+        self.errors.indefinite.absorb(&later.errors.indefinite);
+        self.errors.waited.absorb(&later.errors.waited);
+
+        // The current phase goes last, because adding a phase can drop another one and so shift the indexes.
+        let mut phases = later.phases;
+        let current = later.current.map(|(at, index)| (at, phases.remove(index)));
+        for phase in phases {
+            self.add_phase(phase);
+        }
+        if let Some((at, phase)) = current {
+            self.current = Some((at, self.add_phase(phase)));
+        }
+    }
+
     pub fn on_failed_commit(&mut self, at: SimTime, error: ErrorCode) {
         (self.to, self.last_failure) = (at, Some(at));
         self.errors.failed.add(Some(error), 1);
@@ -179,15 +211,27 @@ impl Interval {
         let since = if self.current.is_some() { now } else { self.from };
         self.extend_phase(now);
         let known = self.phases.iter().position(|phase| phase.chain.is_like(&chain));
-        let index = known.unwrap_or_else(|| {
-            if self.phases.len() == MAX_PHASES {
-                let shortest = (0..MAX_PHASES).min_by_key(|index| self.phases[*index].total);
-                self.phases.remove(shortest.unwrap_or(0));
-            }
-            self.phases.push(Phase { from: since, to: now, total: now.since(since), refused: 0, chain });
-            self.phases.len() - 1
-        });
+        let phase = Phase { from: since, to: now, total: now.since(since), refused: 0, chain };
+        let index = known.unwrap_or_else(|| self.add_phase(phase));
         self.current = Some((now, index));
+    }
+
+    /// Adds a phase, or prolongs the one with the same causes. Returns its index.
+    fn add_phase(&mut self, phase: Phase) -> usize {
+        if let Some(index) = self.phases.iter().position(|known| known.chain.is_like(&phase.chain)) {
+            let known = &mut self.phases[index];
+            known.to = known.to.max(phase.to);
+            known.total = Nanos(known.total.0 + phase.total.0);
+            known.refused += phase.refused;
+            return index;
+        }
+
+        if self.phases.len() == MAX_PHASES {
+            let shortest = (0..MAX_PHASES).min_by_key(|index| self.phases[*index].total);
+            self.phases.remove(shortest.unwrap_or(0));
+        }
+        self.phases.push(phase);
+        self.phases.len() - 1
     }
 
     fn extend_phase(&mut self, until: SimTime) {

@@ -10,6 +10,7 @@ mod cause;
 mod interval;
 mod readers;
 mod view;
+mod waits;
 mod writers;
 
 use std::sync::Arc;

@@ -46,6 +46,12 @@ impl ErrorShares {
         }
     }
 
+    pub fn absorb(&mut self, other: &ErrorShares) {
+        let whole = self.whole + other.whole;
+        other.parts.iter().for_each(|(error, amount)| self.add(Some(*error), *amount));
+        self.whole = whole;
+    }
+
     pub fn parts(&self) -> &[(ErrorCode, u64)] {
         &self.parts
     }
