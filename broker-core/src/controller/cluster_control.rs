@@ -11,6 +11,7 @@ use wire::records::{
     BrokerRegistrationChangeRecord, MetadataRecord, ProducerIdsRecord, RegisterBrokerRecord,
     RegisterControllerRecord, UnregisterBrokerRecord, register_broker_record, register_controller_record,
 };
+use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 
 use super::ControllerResult;
@@ -317,7 +318,10 @@ impl State {
     /// Fences one broker whose session has expired, or returns `None` if there is no such session. The broker
     /// may already be fenced or unregistered.
     pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<ControllerResult> {
-        let (id, epoch) = self.heartbeats.remove_one_expired(env.now.mono, env.rng)?;
+        // A real timer fires after its time. A new controller starts its sessions and its checks together, so the
+        // eighth check is due exactly at the timeout. In Kafka, that check finds the sessions expired.
+        let checked_at = env.now.mono + Nanos(1);
+        let (id, epoch) = self.heartbeats.remove_one_expired(checked_at, env.rng)?;
         let mut records = Vec::new();
         if self.image.broker(id).is_some_and(|b| b.epoch == epoch) {
             self.fence_records(env, id, &mut records);

@@ -268,9 +268,10 @@ impl Admin {
 
     /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, out: &mut Outputs) {
+        self.net.wakeup();
         self.net.handle(now.mono, input, out);
         if !matches!(input, Input::Timer) {
-            // Request timeouts are checked on every wakeup, whatever its cause: see `next_deadline`.
+            // Request timeouts are checked on every wakeup, whatever its cause: see `sleep`.
             self.net.handle(now.mono, &Input::Timer, out);
         }
         while let Some(done) = self.net.next_completion() {
@@ -307,19 +308,25 @@ impl Admin {
         }
         self.driven_at = now.mono;
         self.net.maybe_update_metadata(now.mono, out);
+        self.sleep();
     }
 
-    /// Returns the time at which the client needs [`Input::Timer`].
+    /// Lets the network thread sleep at the end of a round.
     ///
     /// Java's admin client sleeps until the call's deadline, not the in-flight request's. An unresponsive
     /// broker therefore blocks a call for `default.api.timeout.ms`, unless something else wakes the client
     /// after `request.timeout.ms`. The client does not sleep while calls wait for a node assignment.
+    fn sleep(&mut self) {
+        if self.requests.values().any(|request| matches!(request.state, State::Pending)) {
+            self.net.wakeup();
+        } else {
+            self.net.sleep_until(self.net.next_internal_timeout());
+        }
+    }
+
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn next_deadline(&self) -> Option<Instant> {
-        let has_pending = self.requests.values().any(|request| matches!(request.state, State::Pending));
-        let mut earliest = match has_pending {
-            true => self.net.next_deadline(),
-            false => self.net.next_connection_deadline(),
-        };
+        let mut earliest = self.net.next_deadline();
         for request in self.requests.values() {
             earliest = min_deadline(earliest, Some(request.deadline));
             // Once its backoff has elapsed, a request waits for a broker, which the connection deadlines

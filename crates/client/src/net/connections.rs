@@ -70,6 +70,7 @@ impl<C> NetworkClient<C> {
     #[inline(never)]
     pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         let Some(index) = self.index_of_connection(conn) else { return };
+        self.wakeup();
         self.nodes[index].state = State::CheckingVersions;
         self.start_session(index, conn, out);
         let latest = ApiKey::ApiVersions.info().stable().map_or(0, |range| range.max);
@@ -88,6 +89,7 @@ impl<C> NetworkClient<C> {
 
     pub(super) fn received(&mut self, now: Instant, conn: ConnId, received: Rope, out: &mut Outputs) {
         let Some(index) = self.index_of_connection(conn) else { return };
+        self.wakeup();
         let node = &mut self.nodes[index];
         node.last_used = now;
         if node.session.as_ref().is_some_and(|session| session.expects(&received)) {
@@ -120,10 +122,13 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Unthrottles the brokers whose throttle time has expired.
+    /// Unthrottles the brokers whose throttle time has expired, which ends a sleep.
     pub(super) fn end_throttles(&mut self, now: Instant) {
         self.throttled = false;
         for node in &mut self.nodes {
+            if node.throttled_until.is_some_and(|until| until <= now) {
+                self.sleeps_until = None;
+            }
             self.throttled |= node.is_throttled(now);
         }
     }
@@ -226,6 +231,7 @@ impl<C> NetworkClient<C> {
 
     /// Fails the requests in flight on a lost connection and requests a metadata update.
     pub(super) fn on_disconnected(&mut self, now: Instant, index: usize, timed_out: bool) {
+        self.wakeup();
         let node = &mut self.nodes[index];
         node.on_disconnected(now, &mut self.rng);
         let mut metadata_lost = false;
@@ -253,11 +259,12 @@ impl<C> NetworkClient<C> {
         self.metadata.request_update();
     }
 
+    /// Closes the connections that are idle, or have a timeout that had expired by `expired_by`.
     #[inline(never)]
-    pub(super) fn handle_timeouts(&mut self, now: Instant, out: &mut Outputs) {
+    pub(super) fn handle_timeouts(&mut self, now: Instant, expired_by: Instant, out: &mut Outputs) {
         for index in 0..self.nodes.len() {
             let node = &self.nodes[index];
-            if node.is_setup_overdue(now) {
+            if node.is_setup_overdue(expired_by) {
                 let text = format!(
                     "Disconnecting from node {} due to socket connection setup timeout. The timeout value is {} ms.",
                     node.id,
@@ -265,7 +272,7 @@ impl<C> NetworkClient<C> {
                 );
                 out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.drop_connection(now, index, true, out);
-            } else if node.is_request_overdue(now) {
+            } else if node.is_request_overdue(expired_by) {
                 let text = format!("Disconnecting from node {} due to request timeout.", node.id);
                 out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.drop_connection(now, index, true, out);

@@ -19,6 +19,7 @@ mod connections;
 mod inspect;
 mod node;
 mod refresh;
+mod sleep;
 #[cfg(test)]
 mod tests;
 mod throttle;
@@ -103,6 +104,8 @@ pub struct NetworkClient<C> {
     features: Features,
     /// True if any node is throttled.
     throttled: bool,
+    /// End of the sleep in which no timeout is noticed; `None` while awake.
+    sleeps_until: Option<Instant>,
     next_correlation: i32,
     completions: VecDeque<Completion<C>>,
     rng: Rng,
@@ -127,6 +130,7 @@ impl<C> NetworkClient<C> {
             nodes: Vec::new(),
             features: Features::default(),
             throttled: false,
+            sleeps_until: None,
             next_correlation: 0,
             completions: VecDeque::new(),
             rng,
@@ -170,10 +174,11 @@ impl<C> NetworkClient<C> {
             Input::Closed { conn, reason } => self.on_closed(now, conn, reason, out),
             Input::HandshakeFailed { conn, message } => self.on_handshake_failed(now, conn, message, out),
             Input::Frame { conn, frame } => self.received(now, conn, frame, out),
+            Input::Timer if self.sleeps_until.is_some() => {}
             // Fast path: most timers belong to the owner.
             Input::Timer
                 if self.nodes.iter().all(|node| node.has_nothing_due(now, self.settings.max_idle)) => {}
-            Input::Timer => self.handle_timeouts(now, out),
+            Input::Timer => self.handle_timeouts(now, now, out),
             Input::Start | Input::Stop | Input::Stdin { .. } | Input::StdinClosed => {}
         }
     }
@@ -186,14 +191,7 @@ impl<C> NetworkClient<C> {
 
     /// Returns the time at which the client needs [`Input::Timer`], including for metadata refreshes.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let nodes = self.nodes.iter().map(|node| node.deadline(self.settings.max_idle));
-        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).as_deadline()
-    }
-
-    /// Like [`NetworkClient::next_deadline`], but without the timeouts of the owner's requests, for an owner
-    /// that checks those only when it is awake anyway.
-    pub fn next_connection_deadline(&self) -> Option<Instant> {
-        let nodes = self.nodes.iter().map(|node| node.connection_deadline(self.settings.max_idle));
+        let nodes = self.nodes.iter().map(|node| node.deadline(self.settings.max_idle, self.sleeps_until));
         nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).as_deadline()
     }
 

@@ -261,37 +261,37 @@ impl<C> Node<C> {
     /// Returns true if a timer has nothing to do for this node.
     #[inline]
     pub fn has_nothing_due(&self, now: Instant, max_idle: Nanos) -> bool {
-        !self.connect_requested && self.state != State::Connecting && self.deadline(max_idle) > now
+        !self.connect_requested && self.state != State::Connecting && self.deadline(max_idle, None) > now
     }
 
-    /// Returns the time of the node's next timeout or backoff expiry.
-    #[inline]
-    pub fn deadline(&self, max_idle: Nanos) -> Instant {
-        self.deadline_with(max_idle, self.response_deadline)
+    /// Returns the first timeout of the connection attempt, or of a request that is not the owner's.
+    pub fn internal_timeout(&self) -> Instant {
+        let internal = self.in_flight.iter().filter(|request| !matches!(request.kind, RequestKind::Call(_)));
+        let setup = self.setup_deadline().filter(|_| self.state == State::Connecting);
+        internal.map(|request| request.deadline).fold(Instant::NEVER, Instant::min).or_sooner(setup)
     }
 
-    /// Like `deadline`, but ignores the timeouts of the owner's requests.
-    pub fn connection_deadline(&self, max_idle: Nanos) -> Instant {
-        let own = self.in_flight.iter().filter(|request| !matches!(request.kind, RequestKind::Call(_)));
-        self.deadline_with(max_idle, own.map(|request| request.deadline).fold(Instant::NEVER, Instant::min))
-    }
-
+    /// Returns the time of the node's next timeout or backoff expiry. During a sleep, the end of the sleep replaces
+    /// the timeouts of requests and connection attempts.
     #[inline(always)]
-    fn deadline_with(&self, max_idle: Nanos, response_deadline: Instant) -> Instant {
+    pub fn deadline(&self, max_idle: Nanos, sleeps_until: Option<Instant>) -> Instant {
         let own = match self.state {
             State::CheckingVersions | State::Ready if self.in_flight.is_empty() => self.last_used + max_idle,
-            State::CheckingVersions | State::Ready => response_deadline,
-            State::Disconnected | State::Connecting => self.deadline_unconnected().unwrap_or(Instant::NEVER),
+            State::CheckingVersions | State::Ready => sleeps_until.unwrap_or(self.response_deadline),
+            State::Disconnected if !self.connect_requested => Instant::NEVER,
+            State::Disconnected | State::Connecting => {
+                self.deadline_unconnected(sleeps_until).unwrap_or(Instant::NEVER)
+            }
         };
         own.or_sooner(self.throttled_until)
     }
 
     #[inline(never)]
-    fn deadline_unconnected(&self) -> Option<Instant> {
+    fn deadline_unconnected(&self, sleeps_until: Option<Instant>) -> Option<Instant> {
         if self.state == State::Connecting {
-            self.setup_deadline()
+            sleeps_until.or(self.setup_deadline())
         } else {
-            self.reconnect_at().filter(|_| self.connect_requested)
+            self.reconnect_at()
         }
     }
 }

@@ -26,6 +26,7 @@ mod sequences;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod wakeups;
 mod warnings;
 
 use alloc::format;
@@ -180,9 +181,7 @@ impl Producer {
     /// Like [`Producer::handle`], but consumes the input.
     pub fn handle_owned(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         self.net.handle_owned(now.mono, input, out);
-        while let Some(completion) = self.net.next_completion() {
-            self.on_request_completed(now.mono, completion, codecs, out);
-        }
+        self.handle_completions(now.mono, codecs, out);
         if let Some(transactions) = &mut self.transactions
             && transactions.operation.is_some()
             && let Some(failure) = self.net.take_authentication_failure()
@@ -191,9 +190,20 @@ impl Producer {
         }
     }
 
+    #[inline]
+    fn handle_completions(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) {
+        while let Some(completion) = self.net.next_completion() {
+            self.on_request_completed(now, completion, codecs, out);
+        }
+    }
+
     /// Sends the batches that are ready. Call this after every input, once the new records are submitted.
     pub fn drive(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
+        let is_awake = self.wake_sender(now.mono, codecs, out);
         self.run_sender(now.mono, codecs, out);
+        if is_awake {
+            self.let_sender_sleep(now.mono);
+        }
         self.accumulator.check_invariants();
     }
 

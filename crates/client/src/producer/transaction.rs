@@ -391,6 +391,7 @@ impl Producer {
     }
 
     fn start_operation(&mut self, now: Instant, operation: Operation, state: TransactionState) {
+        self.net.wakeup();
         let deadline = now + self.config.max_block;
         let transactions = self.transactions.as_mut().expect("transactions require a transactional.id");
         let aborts = matches!(operation, Operation::End { commit: false });

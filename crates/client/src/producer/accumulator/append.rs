@@ -62,8 +62,9 @@ impl Accumulator {
         };
         let position = usize::try_from(partition).ok().filter(|position| *position < partitions)?;
         let index = (*topic.slots.get(position)?)?;
-        let appended =
-            self.slots[index.0 as usize].queue.back_mut()?.append_with_room(self.codec, record, max_size)?;
+        let queue = &mut self.slots[index.0 as usize].queue;
+        let appended = queue.back_mut()?.append_with_room(self.codec, record, max_size)?;
+        self.wakes_sender |= queue.len() > 1;
         if is_sticky {
             topic.sticky.count(appended);
         }
@@ -79,10 +80,13 @@ impl Accumulator {
     ) -> Result<usize, BufferExhausted> {
         let (codec, ratio) = (self.codec, self.ratio(self.slot(index).topic));
         let slot = &mut self.slots[index.0 as usize];
+        let has_full_batch = slot.queue.len() > 1;
         if let Some(last) = slot.queue.back_mut() {
             let appended = last.try_append(codec, ratio, record);
             if let Some(appended) = appended {
-                if last.is_full(codec, ratio) {
+                let is_full = last.is_full(codec, ratio);
+                self.wakes_sender |= is_full || has_full_batch;
+                if is_full {
                     self.reschedule(index);
                 }
                 return Ok(appended);
@@ -100,6 +104,7 @@ impl Accumulator {
             (slot.last_size + slot.last_size / 2).max(MIN_BATCH_CAPACITY).clamp(record_size, limit);
         let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 8);
         let appended = batch.try_append(codec, ratio, record).expect("an empty batch accepts any record");
+        self.wakes_sender = true;
         self.next_id += 1;
         self.memory_used += limit as u64;
         self.incomplete += 1;

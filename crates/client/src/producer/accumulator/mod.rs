@@ -120,6 +120,10 @@ pub(super) struct Accumulator {
     leaderless: SortedSet<SlotIndex>,
     ready_at: SortedSet<(Instant, SlotIndex)>,
     due_nodes: SortedSet<i32>,
+    /// Includes all slots whose first batch is held back for the sake of its sequence number or its transaction.
+    held_back: SortedSet<SlotIndex>,
+    /// True if the application has begun a batch, added to a queue with a full batch, or asked for a flush.
+    wakes_sender: bool,
     /// All batches in creation order; completed ones are removed when they reach the front.
     expiry: VecDeque<(Instant, SlotIndex, u64)>,
     next_id: u64,
@@ -160,6 +164,8 @@ impl Accumulator {
             leaderless: SortedSet::new(),
             ready_at: SortedSet::new(),
             due_nodes: SortedSet::new(),
+            held_back: SortedSet::new(),
+            wakes_sender: false,
             expiry: VecDeque::new(),
             next_id: 0,
             memory_used: 0,
@@ -259,7 +265,7 @@ impl Accumulator {
     /// Returns the time at which the slot is ready to send; `Instant(0)` means now.
     fn readiness(&self, index: SlotIndex) -> Option<Instant> {
         let slot = self.slot(index);
-        let first = slot.queue.front().filter(|_| !slot.muted && slot.node.is_some())?;
+        let first = slot.first_to_send()?;
         if self.is_held_back(index, first) {
             return None;
         }
@@ -278,6 +284,10 @@ impl Accumulator {
 
     fn reschedule_queued(&mut self, index: SlotIndex) {
         let ready_at = self.readiness(index);
+        if ready_at.is_none() && self.slot(index).first_to_send().is_some() {
+            self.held_back.insert(index);
+        }
+
         let slot = &mut self.slots[index.0 as usize];
         if slot.ready_at == ready_at {
             return;
@@ -303,8 +313,38 @@ impl Accumulator {
     pub fn set_skip_linger(&mut self, skip_linger: bool) {
         if self.skip_linger != skip_linger {
             self.skip_linger = skip_linger;
+            self.wakes_sender |= skip_linger;
             self.reschedule_all();
         }
+    }
+
+    /// Returns true if the application has woken the sender since the last call.
+    #[inline]
+    pub fn take_wakeup(&mut self) -> bool {
+        core::mem::take(&mut self.wakes_sender)
+    }
+
+    /// Returns the brokers that could not take their ready batches in the last round.
+    #[inline]
+    pub fn awaited_brokers(&self) -> &[i32] {
+        self.due_nodes.iter().as_slice()
+    }
+
+    /// Returns true if a batch is held back although its leader is ready.
+    #[inline]
+    pub fn holds_back_for(&mut self, is_ready: impl Fn(i32) -> bool) -> bool {
+        let mut position = 0;
+        while let Some(&index) = self.held_back.iter().as_slice().get(position) {
+            let slot = self.slot(index);
+            if !slot.first_to_send().is_some_and(|first| self.is_held_back(index, first)) {
+                self.held_back.remove(&index);
+            } else if slot.node.is_some_and(&is_ready) {
+                return true;
+            } else {
+                position += 1;
+            }
+        }
+        false
     }
 
     /// Returns true if a batch may be ready for some broker.
@@ -585,6 +625,12 @@ impl Accumulator {
 }
 
 impl Slot {
+    /// Returns the first queued batch, if the partition has a leader and is not muted.
+    #[inline]
+    fn first_to_send(&self) -> Option<&ProducerBatch> {
+        self.queue.front().filter(|_| !self.muted && self.node.is_some()).map(|batch| &**batch)
+    }
+
     /// Returns the end of a retry's backoff, which is skipped if the leader has changed (KIP-951).
     fn backoff_end(&self, first: &ProducerBatch) -> Instant {
         if first.attempts > 0 && self.leader_epoch <= first.leader_epoch {

@@ -3,6 +3,7 @@
 mod fast_path;
 mod idempotence;
 mod transactions;
+mod wakeups;
 
 use alloc::boxed::Box;
 use alloc::vec;
