@@ -5,7 +5,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use apache::release::{Context, Release, ReleaseError, Source};
+use apache::release::{Context, JavaClient, Release, ReleaseError, Source};
 use scenario::diagnostic::Diagnostic;
 use scenario::fragment::Place;
 use scenario::text::quote_path;
@@ -151,10 +151,22 @@ pub fn load(source: &Source, added_jars: &[PathBuf]) -> Loaded {
 }
 
 fn load_anew(source: &Source, added_jars: &[PathBuf]) -> Loaded {
+    prepare(|context| Release::load(source, added_jars, context))
+}
+
+/// Loads the program that runs producers and consumers with the Java client of a release.
+pub fn java_client(release: &Release) -> Result<JavaClient, (u8, String)> {
+    prepare(|context| release.java_client(context))
+}
+
+/// Runs work on the cache so that Ctrl+C ends it.
+fn prepare<T: Send>(
+    work: impl FnOnce(&Context<'_>) -> Result<T, ReleaseError> + Send,
+) -> Result<T, (u8, String)> {
     let handle = Arc::new(Handle::default());
     let load = || {
         let supervisor = programs::host(Path::new(".")).supervisor.clone();
-        Release::load(source, added_jars, &Context { supervisor, handle: &handle, announce: &out::eprintln })
+        work(&Context { supervisor, handle: &handle, announce: &out::eprintln })
     };
     wait::for_run(&handle, true, load).map_err(|error| match error {
         ReleaseError::Interrupted => (super::INTERRUPTED, "interrupted".to_owned()),

@@ -4,7 +4,9 @@ use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ::apache::compare::{self, Comparison, Options, ReleaseRun, Tolerances};
+use ::apache::compare::{
+    self, ClientLibrary, Comparison, Divergence, Options, ReleaseRun, TimelineLine, Tolerances,
+};
 use ::apache::release::Source;
 use clap::{ArgGroup, Args};
 use scenario::{Checker, Scenario, ScenarioFile};
@@ -19,6 +21,9 @@ use super::{INTERRUPTED, apache, files, json, load, out, wait};
 /// The exit code if anything differs.
 const DIFFERS: u8 = 1;
 
+/// The most lines of one timeline in the text. The JSON has all.
+const TIMELINE_LINES: usize = 10;
+
 /// Options of `highwater compare`.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("releases").required(true).multiple(true))]
@@ -31,6 +36,9 @@ pub struct CompareArgs {
     /// Compare with this version of Apache Kafka, which Maven fetches once; may be repeated
     #[arg(long, value_name = "VERSION", group = "releases")]
     kafka: Vec<String>,
+    /// On Kafka's side, run the producers and consumers with that release's Java client (needs a JDK)
+    #[arg(long)]
+    java_client: bool,
     /// The seed of Kafka's runs, and the first of Highwater's
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -67,6 +75,10 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     let fix = || compare::fix(&file, args.variant.as_deref(), &args.overrides, &first_run);
     let fixed = wait::for_run(&handle, args.json, fix).map_err(|error| error.to_string())?;
     let on_core = fixed.variant(None).map_err(|error| error.to_string())?;
+    if args.java_client {
+        compare::check_java_client(&on_core)
+            .map_err(|refusal| format!("error: {}: {refusal}", file.path.display()))?;
+    }
     if let Some(path) = &args.save {
         super::write::scenario(path, &fixed.text)
             .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
@@ -76,8 +88,12 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     let sources: Vec<Source> = homes.chain(args.kafka.iter().cloned().map(Source::Maven)).collect();
     let mut releases = Vec::new();
     for source in &sources {
-        let nodes = match apache::load(source, &[]) {
-            Ok(release) => release.nodes(),
+        let loaded = apache::load(source, &[]).and_then(|release| {
+            let java = args.java_client.then(|| apache::java_client(&release)).transpose()?;
+            Ok((release.nodes(), java))
+        });
+        let (nodes, java) = match loaded {
+            Ok(loaded) => loaded,
             Err((INTERRUPTED, _)) => return Ok(INTERRUPTED),
             Err((_, error)) => return Err(error),
         };
@@ -85,7 +101,10 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
         let on_release = Scenario { observed_nodes: Some(nodes), ..on_core.clone() };
         check(&on_release, &fixed)
             .map_err(|error| format!("{error}\n  = note: these lines are those of the file of --save"))?;
-        releases.push(on_release);
+        releases.push(match java {
+            Some(java) => compare::with_java_client(&on_release, &java),
+            None => on_release,
+        });
     }
 
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;
@@ -143,7 +162,38 @@ fn render(comparison: &Comparison) -> String {
             let _ = writeln!(text, "{mark} {:width$}  {}", name(&observed.version), observed.value);
         }
     }
+    for release in releases {
+        text.extend(release.timelines.iter().map(|found| timelines(&name(&release.version), found)));
+    }
     [text, limits(comparison), results(comparison)].join("\n")
+}
+
+fn timelines(release_name: &str, divergence: &Divergence) -> String {
+    let Divergence { core_seed, from_seconds, after, core, release } = divergence;
+    let mut text = match from_seconds {
+        Some(seconds) => format!("\nThe timelines diverge at {seconds:.1} s"),
+        None => "\nThe timelines have the same steps, changes of partitions and outages".to_owned(),
+    };
+    if let Some(step) = after {
+        let _ = write!(text, ", after {} at {:.1} s: {}", step.actor, step.at_seconds, step.text);
+    }
+    text.push('\n');
+
+    let core_name = format!("Highwater, seed {core_seed} (the most similar)");
+    for (name, lines) in [(core_name.as_str(), core), (release_name, release)] {
+        let _ = writeln!(text, "  {name}");
+        for TimelineLine { at_seconds, actor, text: event, differs, .. } in lines.iter().take(TIMELINE_LINES)
+        {
+            let mark = if *differs { '!' } else { ' ' };
+            let _ = writeln!(text, "{mark} {at_seconds:7.1}  {actor}: {event}");
+        }
+        if lines.is_empty() {
+            text += "           nothing more\n";
+        } else if lines.len() > TIMELINE_LINES {
+            let _ = writeln!(text, "           and {} more lines", lines.len() - TIMELINE_LINES);
+        }
+    }
+    text
 }
 
 fn limits(comparison: &Comparison) -> String {
@@ -151,9 +201,14 @@ fn limits(comparison: &Comparison) -> String {
     let (checkers, parts): (Vec<_>, Vec<_>) =
         comparison.not_compared.iter().map(String::as_str).partition(is_checker);
     let Tolerances { fencing_seconds, client_seconds, group_seconds, messages: _ } = comparison.tolerances;
+    let clients = match comparison.releases.iter().any(|release| release.run.client == ClientLibrary::Java) {
+        true => "Highwater's client on Highwater, and Kafka's Java client on Kafka",
+        false => "Highwater's client on both sides (see --java-client)",
+    };
     format!(
         "Not compared:\n  {}\n  the checkers {}\nTolerances from the timers: {fencing_seconds:.1} s for fencing, \
-         {client_seconds:.1} s for clients, {group_seconds:.1} s for groups\n",
+         {client_seconds:.1} s for clients, {group_seconds:.1} s for groups\n\
+         Producers and consumers: {clients}\n",
         parts.join("\n  "),
         checkers.join(", ")
     )

@@ -291,7 +291,11 @@ pub(crate) fn process_factory(
         }
         ClientKind::Mirror(spec) => ProcessFactory::Client(mirror_factory(scenario, client, spec)),
         ClientKind::Program(program) => {
-            ProcessFactory::Program(Arc::new(program_spec(scenario, client, program, process)))
+            let mut spec = program_spec(scenario, client, program, process);
+            if client.kind.is_stand_in() {
+                spec.env.insert("HIGHWATER_FIRST_MESSAGE".to_owned(), first.0.to_string());
+            }
+            ProcessFactory::Program(Arc::new(spec))
         }
         _ => ProcessFactory::Client(client_factory(scenario, client, process, first)),
     }

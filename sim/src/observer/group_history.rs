@@ -104,7 +104,7 @@ impl GroupHistory {
         let mut history = GroupHistory::default();
         for client in &scenario.clients {
             let (ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. }) =
-                &client.kind
+                client.kind.declared()
             else {
                 continue;
             };

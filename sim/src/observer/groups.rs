@@ -230,7 +230,7 @@ impl CoordinatorKeys {
     pub fn new(scenario: &Scenario) -> CoordinatorKeys {
         let mut all = CoordinatorKeys::default();
         for client in &scenario.clients {
-            match &client.kind {
+            match client.kind.declared() {
                 ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
                     all.groups.insert(group.clone());
                 }

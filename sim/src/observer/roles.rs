@@ -52,7 +52,7 @@ impl Observer {
             self.checkers.settings.command(words);
         }
         self.checkers.groups.register(identity.index, client);
-        let group = match &client.kind {
+        let group = match client.kind.declared() {
             ClientKind::Consumer { group, .. } => group.as_deref(),
             ClientKind::Transactional { group, .. } => Some(group.as_str()),
             _ => None,

@@ -65,7 +65,7 @@ impl ScenarioRunner {
     fn idle_client(&self, client: &Client, report: &RunReport) -> Option<IdleClient> {
         let stats = self.observer.stats(&client.name).cloned().unwrap_or_default();
         let delivery = report.programs.get(&client.name).and_then(|program| program.delivery.as_ref());
-        let (work, done) = match (&client.kind, delivery) {
+        let (work, done) = match (client.kind.declared(), delivery) {
             (ClientKind::Producer { .. }, _) => (Work::Write, stats.acked),
             (ClientKind::Consumer { .. }, _) => (Work::Read, stats.received),
             (ClientKind::Transactional { abort_every: 1, .. }, _) => (Work::Write, stats.aborted),
@@ -121,7 +121,7 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
 /// To stop a producer only ends the workload.
 pub(super) fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
     let is_producer = |target: &Target| {
-        let mut producers = scenario.clients.iter().filter(|it| it.kind.makes_inputs());
+        let mut producers = scenario.clients.iter().filter(|it| it.kind.declared().makes_inputs());
         matches!(target, Target::Name(name) if producers.any(|it| it.name == *name || it.processes().contains(name)))
     };
     match verb {

@@ -4,15 +4,19 @@
 //! the core runs with many seeds, and an outcome of Kafka differs only if none of them has it. More seeds can only
 //! remove a difference, so they end as soon as none is left.
 //!
-//! `report`, `film` and `output` reduce a run to its `outcomes`. `seeds` judges those, with the `tolerances`.
+//! `report`, `film` and `output` reduce a run to its `outcomes`. `seeds` judges those, with the `tolerances` and
+//! the `workload`. `timeline` shows where a difference begins, and `java` gives a release its own client.
 
 mod film;
 mod fixing;
+mod java;
 mod outcomes;
 mod output;
 mod report;
 mod seeds;
+mod timeline;
 mod tolerances;
+mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,9 +29,14 @@ use sim::runner::handle::Handle;
 use sim::runner::{self, RunError, RunOptions};
 
 pub use fixing::{FixError, fix};
+pub use java::{JavaClientRefusal, check_java_client, with_java_client};
+pub use outcomes::ClientLibrary;
 use outcomes::{Outcomes, Subject};
 use seeds::{Mismatch, Seeds};
+use timeline::ComparedTimeline;
+pub use timeline::{Divergence, TimelineLine};
 pub use tolerances::Tolerances;
+use workload::Workload;
 
 /// The result of a comparison. The names of the fields are those of its JSON.
 #[derive(Clone, Debug, Serialize)]
@@ -53,6 +62,7 @@ pub struct Run {
     pub summary: String,
     pub digest: String,
     pub failed_steps: Vec<String>,
+    pub client: ClientLibrary,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -65,6 +75,8 @@ pub struct ReleaseRun {
     pub undecided: usize,
     /// The first seed of the core with the same verdict, failed steps and kinds of harm.
     pub matching_seed: Option<u64>,
+    /// `None` without a difference.
+    pub timelines: Option<Divergence>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -128,10 +140,13 @@ pub fn compare(
     on_releases: &[Scenario],
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
-    let (first, outcomes) = run(on_core, options.seed, options)?;
+    let compares_java_client = on_releases.iter().any(java::has_java_client);
+    let run = |scenario: &Scenario, seed: u64| run(scenario, seed, options, compares_java_client);
+
+    let (first, outcomes) = run(on_core, options.seed)?;
     let mut core = Seeds { runs: vec![outcomes], tolerances: Tolerances::of(on_core, &first) };
     let run_release = |scenario| {
-        let (report, outcomes) = run(scenario, options.seed_of_releases, options)?;
+        let (report, outcomes) = run(scenario, options.seed_of_releases)?;
         Ok(JudgedRun { mismatches: core.mismatches(&outcomes), report, outcomes })
     };
     let mut releases: Vec<JudgedRun> =
@@ -145,9 +160,8 @@ pub fn compare(
 
         // The batches do not depend on the number of threads, and so neither does the result.
         let batch = seeds..(2 * seeds).min(options.max_seeds);
-        let run_core = |index: u64| {
-            run(on_core, options.seed.wrapping_add(index), options).map(|(_, outcomes)| outcomes)
-        };
+        let run_core =
+            |index: u64| run(on_core, options.seed.wrapping_add(index)).map(|(_, outcomes)| outcomes);
         core.runs.extend(batch.into_par_iter().map(run_core).collect::<Result<Vec<_>, _>>()?);
         for release in &mut releases {
             release.mismatches = core.mismatches(&release.outcomes);
@@ -156,14 +170,28 @@ pub fn compare(
     Ok(None)
 }
 
-fn run(scenario: &Scenario, seed: u64, options: &Options) -> Result<(RunReport, Outcomes), RunError> {
+fn run(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    compares_java_client: bool,
+) -> Result<(RunReport, Outcomes), RunError> {
     // Continue after a failed expectation, so that later steps are compared too.
     let handle = Some(options.handle.clone());
     let run =
         RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };
-    let outcome = runner::run(scenario, &run)?;
+    let mut outcome = runner::run(scenario, &run)?;
 
-    let mut outcomes = Outcomes::default();
+    let mut outcomes = Outcomes {
+        client: if java::has_java_client(scenario) { ClientLibrary::Java } else { ClientLibrary::Highwater },
+        workload: Workload::of(scenario, &outcome.report),
+        ..Outcomes::default()
+    };
+    if compares_java_client {
+        outcomes.leave_out_client_internals(&mut outcome.report, scenario);
+    }
+
+    outcomes.timeline = ComparedTimeline::of(&outcome.report);
     outcomes.add_film(outcome.film.as_ref().expect("the run was filmed"), scenario);
     outcomes.add_report(&outcome.report);
     outcomes.add_final_checks(&outcome);
@@ -179,11 +207,16 @@ impl Run {
             summary: report.counts().summary(&report.scope.idle),
             digest: report.digest.clone(),
             failed_steps: outcomes.failed_steps.clone(),
+            client: outcomes.client,
         }
     }
 }
 
 fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Comparison {
+    let divergence = |release: &JudgedRun| {
+        let seeds = (0..).zip(&core.runs).map(|(index, run)| (first.seed.wrapping_add(index), &run.timeline));
+        release.outcomes.timeline.divergence(seeds, core.tolerances.fencing_seconds)
+    };
     let release_run = |release: &JudgedRun| ReleaseRun {
         version: release.version(),
         run: Run::of(&release.report, &release.outcomes),
@@ -192,6 +225,7 @@ fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Compari
         matching_seed: core
             .with_result_of(&release.outcomes)
             .map(|index| first.seed.wrapping_add(index as u64)),
+        timelines: release.differences().next().map(|_| divergence(release)),
     };
     let subjects = BTreeSet::from_iter(releases.iter().flat_map(JudgedRun::differences));
     Comparison {

@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::Serialize;
+
+use super::timeline::ComparedTimeline;
+use super::workload::Workload;
+
 /// The only fact about a subject that a run does not have.
 pub const NONE: &str = "none";
 
@@ -86,8 +91,20 @@ impl Facts {
     }
 }
 
+/// The client that the producers and consumers of a run have used, and to which their times belong.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientLibrary {
+    #[default]
+    Highwater,
+    Java,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Outcomes {
+    pub client: ClientLibrary,
+    pub workload: Workload,
+    pub timeline: ComparedTimeline,
     pub numbers: BTreeMap<Subject, f64>,
     pub facts: BTreeMap<Subject, Facts>,
     /// For a subject about a partition, its first replicas. Only runs with the same ones can be compared.

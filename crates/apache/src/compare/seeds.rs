@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use super::outcomes::{Facts, NONE, Outcomes, Section, Subject};
+use super::outcomes::{Facts, NONE, Outcomes, Section, Subject, Unit};
 use super::tolerances::{Tolerances, range};
 
 /// With fewer comparable seeds than this, what is a matter of chance would look mandatory.
@@ -76,7 +76,8 @@ impl Seeds {
 
         let mismatch = match subject.unit {
             Some(unit) => {
-                let is_like = self.tolerances.accepts(unit, &numbers(subject, &peers), other.number(subject));
+                let is_like = self.tolerances.accepts(unit, &numbers(subject, &peers), other.number(subject))
+                    || peers.iter().any(|seed| follows_from_workload(subject, other, seed));
                 (!is_like).then_some(Mismatch::Differs)?
             }
             None => match self.deviation(subject, other) {
@@ -122,7 +123,8 @@ impl Seeds {
         }
         if let Some(unit) = subject.unit {
             let seeds = numbers(subject, &self.peers(subject, first));
-            return self.tolerances.separates(unit, &seeds, first.number(subject), second.number(subject));
+            return self.tolerances.separates(unit, &seeds, first.number(subject), second.number(subject))
+                && !follows_from_workload(subject, first, second);
         }
 
         // Two releases can lack the same line of the core, and each print other numbers in its place.
@@ -189,6 +191,11 @@ fn are_comparable(subject: &Subject, first: &Outcomes, second: &Outcomes) -> boo
     have_values && first.placements.get(subject) == second.placements.get(subject)
 }
 
+fn follows_from_workload(subject: &Subject, run: &Outcomes, seed: &Outcomes) -> bool {
+    subject.unit == Some(Unit::Messages)
+        && run.workload.explains(run.number(subject), &seed.workload, seed.number(subject))
+}
+
 fn numbers(subject: &Subject, runs: &[&Outcomes]) -> Vec<f64> {
     runs.iter().map(|run| run.number(subject)).collect()
 }
@@ -222,7 +229,6 @@ fn list<'a>(facts: impl IntoIterator<Item = &'a String>, separator: &str) -> Str
 
 #[cfg(test)]
 mod tests {
-    use super::super::outcomes::Unit;
     use super::super::{film, output};
     use super::*;
 

@@ -80,7 +80,7 @@ impl Tolerances {
 
     fn margin(&self, unit: Unit, spread: f64) -> f64 {
         match unit {
-            // A count that is equal in all seeds does not depend on timing.
+            // A count that is equal in all seeds can depend only on how long the producers run: see `workload`.
             Unit::Messages if spread > 0.0 => self.messages + (spread * SHARE_OF_COUNTS).ceil(),
             Unit::Messages | Unit::Events => (spread * SHARE_OF_COUNTS).ceil(),
             Unit::SessionSeconds => self.fencing_seconds + spread * SHARE_OF_TIMES,

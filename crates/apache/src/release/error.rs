@@ -24,6 +24,8 @@ pub enum ReleaseError {
         "--kafka needs Maven, and `mvn` was not found\n  = help: install it, or name an installation with --kafka-home"
     )]
     NoMaven,
+    #[error("--java-client needs a compiler, and {} does not exist\n  = help: install a JDK, or set JAVA_HOME to one", .0.display())]
+    NoCompiler(PathBuf),
     #[error("{} is not a complete jar\n  = help: `jar cf FILE -C DIR .` packs a folder of classes", .0.display())]
     NotAJar(PathBuf),
     #[error(

@@ -4,6 +4,7 @@
 //! JDK, so a run does not depend on where Kafka is installed.
 
 mod cache;
+mod client;
 mod error;
 mod format;
 mod jars;
@@ -27,6 +28,7 @@ use world::program::{DirImage, LaunchOptions, ProgramHost};
 use world::{ObservedNodes, ProgramCode, ProgramSpec};
 
 use crate::observer::PassiveObserver;
+pub use client::JavaClient;
 pub use error::ReleaseError;
 use format::{data_dirs, node_files};
 use jars::Jars;

@@ -326,7 +326,7 @@ impl Scenario {
     pub fn topics_of_group(&self, group: &str) -> SortedSet<String> {
         let mut topics = SortedSet::new();
         for client in self.local_clients() {
-            match &client.kind {
+            match client.kind.declared() {
                 ClientKind::Consumer { topics: read, group: Some(client_group), .. }
                     if client_group == group =>
                 {

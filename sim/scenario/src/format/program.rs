@@ -12,7 +12,7 @@ pub use super::liveness::{Liveness, LivenessCheck, PROBE_VARIABLE, ProbeConfig};
 pub use super::server::{Postgres, Redis, Server};
 use crate::secrets::Secrets;
 use crate::text::shell_quote;
-use crate::{Client, DurationRange, Scenario};
+use crate::{Client, ClientKind, DurationRange, Scenario};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Program {
@@ -38,6 +38,22 @@ pub struct Program {
     pub exports: SortedMap<String, String>,
     /// For a server, `command` is only the name of its executable.
     pub server: Option<Server>,
+    /// The producer or consumer whose work this program does, with another client library. No file can set it.
+    pub stands_in_for: Option<ClientKind>,
+}
+
+impl ClientKind {
+    /// Returns the kind that the file declares, even if a program stands in for the client.
+    pub fn declared(&self) -> &ClientKind {
+        match self {
+            ClientKind::Program(program) => program.stands_in_for.as_ref().unwrap_or(self),
+            _ => self,
+        }
+    }
+
+    pub fn is_stand_in(&self) -> bool {
+        matches!(self, ClientKind::Program(program) if program.stands_in_for.is_some())
+    }
 }
 
 impl Program {

@@ -411,7 +411,7 @@ pub fn deletes_records(scenario: &Scenario) -> bool {
 }
 
 /// Returns whether any step satisfies `test`, including those inside a `repeat`.
-pub(crate) fn any_verb(steps: &[Step], test: &dyn Fn(&Verb) -> bool) -> bool {
+pub fn any_verb(steps: &[Step], test: &dyn Fn(&Verb) -> bool) -> bool {
     steps.iter().any(|step| match &step.verb {
         Verb::Repeat(repeat) => any_verb(&repeat.steps, test),
         verb => test(verb),

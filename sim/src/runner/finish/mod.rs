@@ -78,7 +78,7 @@ impl ScenarioRunner {
 
     /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.
     pub(super) fn written_topics(&self) -> Vec<String> {
-        let written = self.scenario.local_clients().filter_map(|client| match &client.kind {
+        let written = self.scenario.local_clients().filter_map(|client| match client.kind.declared() {
             ClientKind::Producer { topic, .. } | ClientKind::Transactional { to: topic, .. } => Some(topic),
             _ => None,
         });
@@ -149,7 +149,7 @@ impl ScenarioRunner {
         selects: impl Fn(&ClientKind) -> bool,
     ) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
-        let clients = scenario.clients.iter().filter(|client| selects(&client.kind));
+        let clients = scenario.clients.iter().filter(|client| selects(client.kind.declared()));
         env.deliver_events(self);
         clients.clone().for_each(|client| self.cancel_restarts(client));
         let procs =

@@ -75,7 +75,8 @@ impl ScenarioRunner {
             if have_caught_up && Some(stage) == last_awaited {
                 self.start_down_brokers(env).await?;
             }
-            let clients = programs.iter().map(|(_, (client, _))| *client);
+            // A stand-in stops with the producers or with the consumers.
+            let clients = programs.iter().map(|(_, (client, _))| *client).filter(|it| !it.kind.is_stand_in());
             let clients: Vec<&Client> =
                 clients.filter(|client| stage != Stage::Others || !scenario.is_dependency(client)).collect();
             let is_in_stage = |program: usize| programs.iter().any(|(index, _)| *index == program);

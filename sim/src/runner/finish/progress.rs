@@ -17,7 +17,7 @@ impl ScenarioRunner {
     /// Describes the running consumers that have received nothing although records are available to them.
     pub(crate) fn consumers_without_progress(&self, probe: &impl ClusterProbe) -> Vec<String> {
         let stalled = self.clients_that_must_progress().filter(|(client, stats)| {
-            matches!(client.kind, ClientKind::Consumer { .. })
+            matches!(client.kind.declared(), ClientKind::Consumer { .. })
                 && stats.received == 0
                 && stats.fatal_error.is_none()
         });
@@ -29,7 +29,7 @@ impl ScenarioRunner {
     pub(crate) fn clients_without_progress(&self) -> Vec<String> {
         let mut messages = Vec::new();
         for (client, stats) in self.clients_that_must_progress() {
-            let (progress, field) = match client.kind {
+            let (progress, field) = match client.kind.declared() {
                 ClientKind::Consumer { .. } => (stats.received, "received"),
                 // For a client that aborts every transaction, aborts are progress.
                 ClientKind::Transactional { abort_every: 1, .. } => (stats.aborted, "acked"),
@@ -39,7 +39,7 @@ impl ScenarioRunner {
             if progress > 0 || stats.killed {
                 continue;
             }
-            let reason = match (&stats.fatal_error, &client.kind) {
+            let reason = match (&stats.fatal_error, client.kind.declared()) {
                 (Some(error), _) => Some(format!("it ended with an error: {}", error.trim_end_matches('.'))),
                 (None, ClientKind::Producer { topic, partition, .. }) if stats.sent > 0 => {
                     let subject = if stats.sent == 1 { "its message was not" } else { "no message was" };
@@ -68,7 +68,7 @@ impl ScenarioRunner {
         let is_exempt = |client: &Client| {
             let allows = |condition: &Condition| allows_no_progress(condition, client, &scenario.cluster);
             matches!(
-                client.kind,
+                client.kind.declared(),
                 ClientKind::Hostile { .. }
                     | ClientKind::Admin { .. }
                     | ClientKind::Mirror(_)
@@ -130,7 +130,7 @@ fn message(client: &Client, field: &str, reason: &str) -> String {
 
 /// Returns whether an expectation is about a client or its group, and holds for one that makes no progress.
 fn allows_no_progress(condition: &Condition, client: &Client, cluster: &Cluster) -> bool {
-    let group = match &client.kind {
+    let group = match client.kind.declared() {
         ClientKind::Consumer { group, .. } => group.as_deref(),
         ClientKind::Transactional { group, .. } => Some(group.as_str()),
         _ => None,

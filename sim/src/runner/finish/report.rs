@@ -430,7 +430,7 @@ fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
 
 /// Returns the group of each client of the selected cluster that has one.
 pub(crate) fn client_groups(scenario: &Scenario) -> impl Iterator<Item = &String> {
-    scenario.local_clients().filter_map(|client| match &client.kind {
+    scenario.local_clients().filter_map(|client| match client.kind.declared() {
         ClientKind::Consumer { group, .. } => group.as_ref(),
         ClientKind::Transactional { group, .. } => Some(group),
         _ => None,

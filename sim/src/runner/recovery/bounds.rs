@@ -144,7 +144,7 @@ impl<'a> LivenessBounds<'a> {
         let commit = self.transaction_ms();
         let records = |client: &Client| {
             let polled = client_setting(client, "max.poll.records").max(1);
-            let (processing, batch_size, aborted) = match &client.kind {
+            let (processing, batch_size, aborted) = match client.kind.declared() {
                 ClientKind::Consumer { processing, .. } => (processing.0, polled, 0),
                 ClientKind::Transactional { processing, transaction_size, abort_every, .. } => {
                     (processing.0, polled.min(u64::from(*transaction_size)).max(1), u64::from(*abort_every))
@@ -186,7 +186,7 @@ impl<'a> LivenessBounds<'a> {
 
     /// Returns the time in which the consumers of a group, or those without one, process their records and get new ones.
     fn next_poll_ms(&self, group: Option<&str>) -> u64 {
-        let consumers = self.scenario.clients.iter().filter_map(|client| match &client.kind {
+        let consumers = self.scenario.clients.iter().filter_map(|client| match client.kind.declared() {
             ClientKind::Consumer { group: own, processing, .. } if own.as_deref() == group => {
                 let batch = processing.0.saturating_mul(client_setting(client, "max.poll.records"));
                 let timers: u64 = CONSUMER_TIMERS.iter().map(|name| client_setting(client, name)).sum();
@@ -234,7 +234,7 @@ pub fn node_setting(scenario: &Scenario, name: &str) -> u64 {
 
 /// Returns true if a client is a member of the group.
 pub fn is_member(client: &Client, group: &str) -> bool {
-    match &client.kind {
+    match client.kind.declared() {
         ClientKind::Consumer { group: Some(own_group), topics, .. } => {
             own_group == group && !topics.is_empty()
         }

@@ -109,7 +109,7 @@ fn visit_unread<T>(
 
     let mut seen_groups = SortedSet::new();
     for (index, client) in clients.iter().enumerate().skip(from.client) {
-        let ClientKind::Consumer { partitions, group, .. } = &client.kind else { continue };
+        let ClientKind::Consumer { partitions, group, .. } = client.kind.declared() else { continue };
         let from =
             if index == from.client { from } else { UnreadCursor { client: index, input: 0, partition: 0 } };
 
@@ -157,7 +157,7 @@ fn members_and_topics<'a>(view: &SimView<'a>, group: &str) -> (Vec<String>, Vec<
     let mut members = Vec::new();
     let mut subscribed = Vec::new();
     for client in view.runner.scenario.clients.iter().filter(|client| group_joined(client) == Some(group)) {
-        let ClientKind::Consumer { topics, .. } = &client.kind else { continue };
+        let ClientKind::Consumer { topics, .. } = client.kind.declared() else { continue };
         let earlier = members.len();
         members.extend(running(view, client));
         if members.len() > earlier {
@@ -222,7 +222,7 @@ pub(super) fn running<'a>(view: &'a SimView<'_>, client: &Client) -> impl Iterat
 /// Returns the group that a consumer is a member of. A consumer with manually assigned partitions only
 /// commits to its group.
 pub(super) fn group_joined(client: &Client) -> Option<&str> {
-    match &client.kind {
+    match client.kind.declared() {
         ClientKind::Consumer { group, topics, .. } if !topics.is_empty() => group.as_deref(),
         _ => None,
     }

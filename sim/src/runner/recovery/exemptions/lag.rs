@@ -48,7 +48,7 @@ pub(crate) fn abandoned_partition(
 pub(crate) fn may_abandon_partitions(scenario: &Scenario) -> bool {
     scenario.clients.iter().filter(|client| is_classic(client)).any(|client| {
         let (ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. }) =
-            &client.kind
+            client.kind.declared()
         else {
             return false;
         };
@@ -74,7 +74,9 @@ pub fn allowed_lag(name: &str, sim: &SimView<'_>) -> i64 {
 /// Returns true if a client copies records without keys to a compacted topic. Each of its transactions is rejected and
 /// repeated, so the topic grows for as long as the client runs.
 pub fn repeats_forever(client: &Client, sim: &SimView<'_>) -> bool {
-    let ClientKind::Transactional { from, to, group: name, .. } = &client.kind else { return false };
+    let ClientKind::Transactional { from, to, group: name, .. } = &client.kind else {
+        return false;
+    };
     let is_stuck = |view| Group { name, view, members: Vec::new(), sim }.is_stuck_at_keyless_record(client);
     is_compacted(to, sim) && (is_keyless(from, sim) || sim.group_view(name).is_some_and(is_stuck))
 }
@@ -101,11 +103,11 @@ fn members<'a>(group: &str, sim: &SimView<'a>) -> Vec<&'a Client> {
 }
 
 fn is_consumer_without_commits(client: &Client) -> bool {
-    matches!(&client.kind, ClientKind::Consumer { commit, .. } if never_commits(client, *commit))
+    matches!(client.kind.declared(), ClientKind::Consumer { commit, .. } if never_commits(client, *commit))
 }
 
 fn subscription(client: &Client) -> &[String] {
-    match &client.kind {
+    match client.kind.declared() {
         ClientKind::Consumer { topics, .. } => topics,
         ClientKind::Transactional { from, .. } => std::slice::from_ref(from),
         _ => &[],

@@ -187,7 +187,7 @@ pub fn is_running(view: &SimView<'_>, name: &str) -> bool {
 /// Returns the groups that have running members.
 pub fn groups(view: &SimView<'_>) -> SortedSet<String> {
     let clients = view.runner.scenario.clients.iter().filter(|client| is_alive(view, client));
-    let group = |client: &Client| match &client.kind {
+    let group = |client: &Client| match client.kind.declared() {
         ClientKind::Consumer { group, topics, .. } if !topics.is_empty() => group.clone(),
         ClientKind::Transactional { group, .. } => Some(group.clone()),
         _ => None,
@@ -203,7 +203,7 @@ fn is_alive(view: &SimView<'_>, client: &Client) -> bool {
 }
 
 fn producer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExemption> {
-    let ClientKind::Producer { topic, count, keys, .. } = &client.kind else { return None };
+    let ClientKind::Producer { topic, count, keys, .. } = client.kind.declared() else { return None };
     let partitions = view.partitions(topic);
     if !is_alive(view, client) {
         return Some(LivenessExemption::ClientExited);
@@ -229,7 +229,7 @@ fn producer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExe
 }
 
 fn committer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExemption> {
-    let ClientKind::Consumer { partitions, commit, group, .. } = &client.kind else { return None };
+    let ClientKind::Consumer { partitions, commit, group, .. } = client.kind.declared() else { return None };
     if !is_alive(view, client) {
         return Some(LivenessExemption::ClientExited);
     }
@@ -337,7 +337,7 @@ fn is_keyless(name: &str, view: &SimView<'_>) -> bool {
     while let Some(&source) = sources.get(visited) {
         visited += 1;
         for client in &view.runner.scenario.clients {
-            match &client.kind {
+            match client.kind.declared() {
                 ClientKind::Producer { topic, keys: 0, .. } if topic == source => return true,
                 ClientKind::Transactional { from, to, .. }
                     if to == source && !sources.contains(&from.as_str()) =>

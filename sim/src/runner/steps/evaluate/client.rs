@@ -196,7 +196,7 @@ impl<'a> Evaluator<'a> {
         let is_named =
             |client: &&Client| client.name == name || client.processes().iter().any(|it| it == name);
         let client = scenario.clients.iter().find(is_named).expect("only a client has statistics");
-        let group = match &client.kind {
+        let group = match client.kind.declared() {
             ClientKind::Consumer { group, topics, .. } => group.as_ref().filter(|_| !topics.is_empty()),
             ClientKind::Transactional { group, .. } => Some(group),
             _ => None,
