@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 
 use smallvec::SmallVec;
 use wire::ErrorCode;
+use wire::timer::Timer;
 pub use wire::{TopicPartition, Uuid};
 
 /// The `reason` of an [`Event::GroupMemberLeft`] whose member missed its heartbeats.
@@ -175,6 +176,19 @@ pub struct GroupAssignment {
     pub partitions: Vec<TopicPartition>,
 }
 
+/// Someone from whom a node expects to hear before a timer expires.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Peer {
+    /// A broker, which sends heartbeats to the active controller.
+    Broker(i32),
+    /// A follower, which must catch up with the leader of its partition.
+    Follower(i32),
+    /// The leader of the quorum, which responds to a voter's fetches.
+    QuorumLeader(i32),
+    /// A member of a group, by its member id.
+    Member(Arc<str>),
+}
+
 /// An event emitted by a node. The driver adds the node id and the time.
 #[derive(Clone, Debug, PartialEq, Eq, strum::IntoStaticStr, strum::VariantNames)]
 pub enum Event {
@@ -236,6 +250,8 @@ pub enum Event {
         /// Human-readable reason.
         reason: String,
     },
+    /// The node has given up waiting for a peer. What follows from that, such as a fencing, has its own event.
+    TimerExpired { peer: Peer, timer: Timer },
 
     // --- the quorum
     /// The Raft state machine changed its role.

@@ -19,7 +19,7 @@ use super::heartbeat::{BrokerControlState, Heartbeat};
 use super::replication::BrokerChange;
 use super::state::{Env, State};
 use crate::error::ApiError;
-use crate::event::{ChangeReason, FenceReason};
+use crate::event::{ChangeReason, Event, FenceReason, Peer};
 use crate::metadata::{FeatureRange, directory, feature};
 use crate::mutant::Mutant;
 
@@ -317,22 +317,23 @@ impl State {
 
     /// Fences one broker whose session has expired, or returns `None` if there is no such session. The broker
     /// may already be fenced or unregistered.
-    pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<ControllerResult> {
+    pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<(ControllerResult, Event)> {
         // A real timer fires after its time. A new controller starts its sessions and its checks together, so the
         // eighth check is due exactly at the timeout. In Kafka, that check finds the sessions expired.
         let checked_at = env.now.mono + Nanos(1);
-        let (id, epoch) = self.heartbeats.remove_one_expired(checked_at, env.rng)?;
+        let (id, epoch, timer) = self.heartbeats.remove_one_expired(checked_at, env.rng)?;
         let mut records = Vec::new();
         if self.image.broker(id).is_some_and(|b| b.epoch == epoch) {
             self.fence_records(env, id, &mut records);
             self.heartbeats.fence(id);
         }
         let outcome = ControllerResult::without_response(records);
-        Some(ControllerResult {
+        let result = ControllerResult {
             reason: ChangeReason::BrokerFenced,
             fence: FenceReason::SessionExpired,
             ..outcome
-        })
+        };
+        Some((result, Event::TimerExpired { peer: Peer::Broker(id), timer }))
     }
 
     /// UnregisterBroker (64).

@@ -8,6 +8,7 @@
 use rand_core::Rng as _;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
+use wire::timer::{Timer, TimerSetting};
 
 use crate::Rng;
 use crate::config::Release;
@@ -94,12 +95,18 @@ impl HeartbeatManager {
         self.contacts.get(&(broker, epoch)).is_some_and(|&at| !self.is_expired(at, now))
     }
 
-    /// Removes one expired session and returns its broker id and epoch. Sessions expire one at a time, so
+    /// Returns the session of one incarnation of a broker.
+    pub fn session(&self, broker: i32, epoch: i64) -> Option<Timer> {
+        let contact = *self.contacts.get(&(broker, epoch))?;
+        Some(Timer::starting(contact, self.session_timeout, TimerSetting::BrokerSession))
+    }
+
+    /// Removes one expired session and returns it with its broker id and epoch. Sessions expire one at a time, so
     /// that each fencing is applied before the next.
     ///
     /// The order of two fencings decides which broker stays eligible to lead. Kafka takes it from a hash map, before 4.0
     /// only among sessions of the same age. Here the hash is salted from `rng`, so that seeds reach every order.
-    pub fn remove_one_expired(&mut self, now: Instant, rng: &Rng) -> Option<(i32, i64)> {
+    pub fn remove_one_expired(&mut self, now: Instant, rng: &Rng) -> Option<(i32, i64, Timer)> {
         let expired = || self.contacts.iter().filter(|(_, at)| self.is_expired(**at, now));
         let is_unfenced = |(id, _): (i32, i64)| self.brokers.get(&id).is_some_and(|broker| !broker.fenced);
         let mut key = *expired().next()?.0;
@@ -114,8 +121,11 @@ impl HeartbeatManager {
                 .min_by_key(|(key, at)| (is_oldest_first.then_some(**at), hash_of(&(salt, **key))))?
                 .0;
         }
-        self.contacts.remove(&key);
-        Some(key)
+
+        let (broker, epoch) = key;
+        let session = self.session(broker, epoch)?;
+        self.remove_session(broker, epoch);
+        Some((broker, epoch, session))
     }
 
     /// Returns the first instant at which a session has expired, if this release sets a timer for it.
@@ -252,8 +262,14 @@ mod tests {
         m.touch_session(2, 11, at(100));
         m.touch_session(3, 12, at(5000));
         assert_eq!(m.remove_one_expired(at(9000), &rng), None, "a session is still valid at its deadline");
-        assert_eq!(m.remove_one_expired(at(9200), &rng), Some((1, 10)));
-        assert_eq!(m.remove_one_expired(at(9200), &rng), Some((2, 11)));
+        assert_eq!(
+            m.remove_one_expired(at(9200), &rng).map(|(broker, epoch, _)| (broker, epoch)),
+            Some((1, 10))
+        );
+        assert_eq!(
+            m.remove_one_expired(at(9200), &rng).map(|(broker, epoch, _)| (broker, epoch)),
+            Some((2, 11))
+        );
         assert_eq!(m.remove_one_expired(at(9200), &rng), None);
         assert!(m.has_valid_session(3, 12, at(9200)));
         assert!(!m.has_valid_session(3, 13, at(9200)), "the session belongs to another incarnation");

@@ -45,6 +45,7 @@ use wire::codec::{DecodeError, Reader};
 use wire::messages::{AnyRequest, AnyResponse};
 use wire::records::{MetadataRecord, NoOpRecord};
 use wire::sans_io::{Instant, Nanos};
+use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
@@ -321,10 +322,17 @@ impl Controller {
         self.active.as_ref().map(|a| a.tasks.next())
     }
 
+    /// Returns the session of a registered broker, if this controller is active.
+    pub fn session(&self, broker: i32) -> Option<Timer> {
+        let epoch = self.image()?.broker(broker)?.epoch;
+        self.active.as_ref()?.state.heartbeats.session(broker, epoch)
+    }
+
     /// Runs the periodic tasks that are due: fencing a broker with an expired session, leader balancing,
     /// unclean elections where enabled, and the NoOpRecord that keeps brokers' offsets advancing.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, log: &mut impl MetadataLog) {
         let (now, config) = (ctx.now.mono, ctx.config);
+        let mut expired = None;
         self.run_task(ctx, log, |active, env| {
             if active.tasks.fence_stale_broker > now {
                 return None;
@@ -335,8 +343,15 @@ impl Controller {
             let expiry = active.state.heartbeats.expiry_timer();
             active.tasks.fence_stale_broker =
                 expiry.map_or(now + delay, |at| at.clamp(now + Nanos(1), now + delay));
-            fenced
+
+            let (result, event) = fenced?;
+            expired = Some(event);
+            Some(result)
         });
+        if let Some(event) = expired {
+            ctx.out.event(|| event);
+        }
+
         self.run_task(ctx, log, |active, env| {
             active.tasks.balance_leaders.filter(|due| *due <= now)?;
             let (outcome, more) = active.state.balance_leaders(env);

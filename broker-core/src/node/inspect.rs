@@ -3,13 +3,20 @@
 use wire::ErrorCode;
 
 use super::Node;
-use crate::coordinator::group::RebalanceWait;
+use crate::coordinator::group::{MemberTimers, RebalanceWait};
 
 impl Node {
     /// Returns what keeps a group that this node coordinates from becoming stable.
     pub fn rebalance_wait(&self, group: &str) -> Option<RebalanceWait> {
         let broker = self.core.broker.as_ref()?;
         broker.groups.rebalance_wait(broker.coordinators.group_partition(group)?, group)
+    }
+
+    /// Returns the timers of a member of a group that this node coordinates.
+    pub fn member_timers(&self, group: &str, member: &str) -> Option<MemberTimers> {
+        let broker = self.core.broker.as_ref()?;
+        let partition = broker.coordinators.group_partition(group)?;
+        broker.groups.member_timers(self.config(), self.image(), partition, group, member)
     }
 
     /// Returns the wall-clock time in milliseconds at which a group's target assignment was computed, if it is outdated

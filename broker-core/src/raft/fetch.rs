@@ -12,6 +12,7 @@ use wire::Rope;
 use wire::batch::Batches;
 use wire::error::ErrorCode;
 use wire::sans_io::Instant;
+use wire::timer::{Timer, TimerSetting};
 
 use super::log::{FetchValidation, MAX_BATCH_BYTES};
 use super::records::{BatchContent, read_batches, read_control_records};
@@ -21,7 +22,7 @@ use super::rpc::{
 use super::snapshot::{self, SnapshotName};
 use super::state::{OffsetAndEpoch, Role};
 use super::{Effect, Io, Raft, Signal};
-use crate::event::{BatchMark, BatchMarks, Event};
+use crate::event::{BatchMark, BatchMarks, Event, Peer};
 use crate::log::AppendError;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
@@ -232,6 +233,10 @@ impl Raft {
             return false;
         }
         if io.now.mono >= *fetch_deadline {
+            let timer = Timer::ending(*fetch_deadline, self.config.fetch_timeout, TimerSetting::QuorumFetch);
+            if self.quorum.is_voter() {
+                io.out.event(|| Event::TimerExpired { peer: Peer::QuorumLeader(*leader), timer });
+            }
             self.on_fetch_timeout(io);
             return true;
         }

@@ -16,7 +16,7 @@ use super::ReplicaManager;
 use super::isr::{BrokerIds, IsrState, PendingIsr};
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
-use crate::event::Event;
+use crate::event::{Event, Peer};
 use crate::metadata::MetadataImage;
 use crate::net::{AlterPartitionCall, Call, CallOutcome};
 
@@ -63,6 +63,10 @@ impl ReplicaManager {
             let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { continue };
             let leaving = view.out_of_sync(self.node_id, ctx.now.mono);
             if !leaving.is_empty() {
+                for follower in view.followers.iter().filter(|follower| leaving.contains(&follower.id)) {
+                    let Some(timer) = follower.lag_timer(view.max_lag) else { continue };
+                    ctx.out.event(|| Event::TimerExpired { peer: Peer::Follower(follower.id), timer });
+                }
                 self.propose_isr(ctx, ix, PendingIsr::Shrink(leaving));
             }
         }

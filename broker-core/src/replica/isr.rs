@@ -7,6 +7,7 @@
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 use wire::sans_io::{Instant, Nanos};
+use wire::timer::{Timer, TimerSetting};
 
 use crate::mutant::{Mutant, Mutants};
 
@@ -96,6 +97,11 @@ impl Follower {
     pub fn is_caught_up(&self, leader_log_end_offset: i64, now: Instant, max_lag: Nanos) -> bool {
         self.log_end_offset == leader_log_end_offset
             || self.last_caught_up_at.is_some_and(|at| now.since(at) <= max_lag)
+    }
+
+    /// Returns the time for which the follower may lag, unless it has never caught up.
+    pub fn lag_timer(&self, max_lag: Nanos) -> Option<Timer> {
+        Some(Timer::starting(self.last_caught_up_at?, max_lag, TimerSetting::ReplicaLag))
     }
 }
 

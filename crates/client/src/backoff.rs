@@ -1,7 +1,8 @@
 //! Exponential backoff with jitter, like Kafka's `ExponentialBackoff` (KIP-580).
 
 use rand_core::{Rng as _, SeedableRng as _};
-use wire::sans_io::Nanos;
+use wire::sans_io::{Instant, Nanos};
+use wire::timer::{Timer, TimerSetting};
 
 use crate::Rng;
 
@@ -35,6 +36,19 @@ impl Backoff {
         let spread = 1000 - Backoff::JITTER + below(rng, 2 * Backoff::JITTER + 1);
         Nanos((term / 1000 * spread).min(self.max.0))
     }
+
+    /// Describes a delay that [`Backoff::after`] has returned. `setting` is that of `initial`, which no longer matters
+    /// once the delay has grown to `max`.
+    pub fn timer(self, started: Instant, delay: Nanos, setting: TimerSetting) -> Timer {
+        let lowest_at_max = self.max.0 / 1000 * (1000 - Backoff::JITTER);
+        let has_grown = self.initial.0 < lowest_at_max && lowest_at_max <= delay.0;
+        Timer::starting(started, delay, if has_grown { setting.ceiling() } else { setting })
+    }
+
+    /// Starts the pause before a retry, records it in `last`, and returns its end.
+    pub fn pause(self, now: Instant, attempts: u32, rng: &mut Rng, last: &mut Option<Timer>) -> Instant {
+        last.insert(self.timer(now, self.after(attempts, rng), TimerSetting::RetryBackoff)).deadline
+    }
 }
 
 /// Returns a random number in `0..bound`; `bound` must not be zero. The modulo bias is below 2^-32 for this
@@ -67,6 +81,22 @@ mod tests {
             assert!(low >= term * 800_000 && low < term * 830_000, "{attempts}: {low}");
             let bound = (term * 1_200_000).min(1_000_000_000);
             assert!(high <= bound && high > bound / 100 * 97, "{attempts}: {high}");
+        }
+    }
+
+    #[test]
+    fn a_pause_names_the_setting_that_has_decided_it() {
+        let mut rng = Rng::seed_from_u64(1);
+        for (initial, attempts, name) in [
+            (100, 0, "retry.backoff.ms"),
+            (100, 2, "retry.backoff.ms"),
+            (100, 4, "retry.backoff.max.ms"),
+            (1000, 4, "retry.backoff.ms"),
+        ] {
+            let mut last = None;
+            let end = Backoff::from_millis(initial, 1000).pause(Instant(7), attempts, &mut rng, &mut last);
+            let timer = last.unwrap();
+            assert_eq!((timer.started, timer.deadline, timer.setting.name()), (Instant(7), end, name));
         }
     }
 

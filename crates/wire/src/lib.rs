@@ -31,6 +31,7 @@ pub mod schema;
 pub mod security;
 pub mod sorted;
 pub mod text;
+pub mod timer;
 pub mod topic_name;
 pub mod topic_partition;
 pub mod uuid;

@@ -4,8 +4,9 @@ use broker_core::event::Event;
 use client::ClientEvent;
 use strum::VariantNames;
 
-/// The events of nodes that are too frequent to keep for expectations. A test compares this with the observer of a run.
-const UNTRACKED_EVENTS: [&str; 7] = [
+/// The events of nodes that are too frequent to keep for expectations, or only explain other events. A test compares
+/// this with the observer of a run.
+const UNTRACKED_EVENTS: [&str; 8] = [
     "HighWatermarkAdvanced",
     "LogFlushed",
     "LogOpened",
@@ -13,6 +14,7 @@ const UNTRACKED_EVENTS: [&str; 7] = [
     "MetadataCommitted",
     "OffsetsCommitted",
     "RecordsAppended",
+    "TimerExpired",
 ];
 
 /// Returns the names of all event kinds, sorted.

@@ -439,6 +439,7 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition
         | Event::RecordsAppended { .. }
         | Event::LogOpened { .. }
         | Event::LogFlushed { .. }
+        | Event::TimerExpired { .. }
         | Event::HighWatermarkAdvanced { .. } => return None,
     })
 }

@@ -12,6 +12,7 @@ use wire::framing::decode_versioned_or_later;
 use wire::records::ConsumerProtocolSubscription;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
+use wire::timer::{Timer, TimerSetting};
 
 use crate::net::RequestToken;
 
@@ -87,6 +88,11 @@ impl Member {
     /// Returns true if the member joined with exactly these protocols.
     pub fn matches(&self, protocols: &[(Arc<str>, Bytes)]) -> bool {
         self.protocols == protocols
+    }
+
+    pub fn session(&self) -> Timer {
+        let timeout = Nanos::from_millis(self.session_timeout_ms.max(0) as u64);
+        Timer::ending(self.session_deadline, timeout, TimerSetting::ClassicSession)
     }
 
     /// Returns true if the member has a parked JoinGroup or SyncGroup request.
@@ -170,6 +176,16 @@ impl ClassicGroup {
     pub fn rebalance_timeout(&self) -> Nanos {
         let ms = self.members.values().map(|m| m.rebalance_timeout_ms.max(0)).max().unwrap_or(0);
         Nanos::from_millis(ms as u64)
+    }
+
+    /// Returns the timer at whose end the rebalance goes on without a member, if it waits for that member.
+    pub fn rebalance_timer(&self, member: &Member) -> Option<Timer> {
+        let is_awaited = match self.state {
+            State::PreparingRebalance => member.joining.is_none() && self.initial_delay.is_none(),
+            _ => self.pending_syncs.contains(&member.id),
+        };
+        let deadline = self.phase_deadline.filter(|_| is_awaited)?;
+        Some(Timer::ending(deadline, self.rebalance_timeout(), TimerSetting::MaxPollInterval))
     }
 
     /// Returns true if a member with these protocols is compatible with the group.

@@ -3,9 +3,15 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use wire::sans_io::Nanos;
+use wire::timer::{Timer, TimerSetting};
+
 use super::GroupCoordinator;
 use super::classic::{ClassicGroup, State};
-use super::consumer::state::{ConsumerGroup, MemberState};
+use super::consumer::session_timeout;
+use super::consumer::state::{ConsumerGroup, Member, MemberState};
+use crate::config::NodeConfig;
+use crate::metadata::MetadataImage;
 
 /// What keeps a rebalance from completing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +38,43 @@ pub struct AwaitedMember {
     pub client_id: Arc<str>,
 }
 
+/// The timers at whose end a coordinator stops waiting for a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberTimers {
+    /// Each heartbeat starts it again.
+    pub session: Option<Timer>,
+    /// Runs while a rebalance waits for the member.
+    pub rebalance: Option<Timer>,
+}
+
+impl MemberTimers {
+    /// Returns the timer that expires first if the member stays silent.
+    pub fn first(self) -> Option<Timer> {
+        [self.session, self.rebalance].into_iter().flatten().min_by_key(|timer| timer.deadline)
+    }
+}
+
 impl GroupCoordinator {
+    pub fn member_timers(
+        &self,
+        config: &NodeConfig,
+        image: &MetadataImage,
+        partition: i32,
+        id: &str,
+        member: &str,
+    ) -> Option<MemberTimers> {
+        let shard = self.runtime.shard(partition)?;
+        if let Some(group) = shard.consumer.get(id) {
+            let session = session_timeout(config, image, id);
+            return Some(consumer_member_timers(group, group.members.get(member)?, session));
+        }
+
+        let group = shard.classic.get(id)?;
+        let member = group.members.get(member)?;
+        let session = (!member.is_parked()).then(|| member.session());
+        Some(MemberTimers { session, rebalance: group.rebalance_timer(member) })
+    }
+
     /// Returns `None` if the group is stable or empty, or this broker does not coordinate `partition`.
     pub fn rebalance_wait(&self, partition: i32, id: &str) -> Option<RebalanceWait> {
         let shard = self.runtime.shard(partition)?;
@@ -46,6 +88,27 @@ impl GroupCoordinator {
     pub fn outdated_target(&self, partition: i32, id: &str) -> Option<i64> {
         let group = self.runtime.shard(partition)?.consumer.get(id)?;
         (group.target_epoch < group.epoch).then_some(group.target_ms)
+    }
+}
+
+/// `session` is the group's session timeout. A member that uses the classic protocol has its own.
+pub(super) fn consumer_member_timers(group: &ConsumerGroup, member: &Member, session: Nanos) -> MemberTimers {
+    let millis = |ms: i32| Nanos::from_millis(ms.max(0) as u64);
+    let (length, setting) = match &member.classic {
+        Some(classic) => (millis(classic.session_timeout_ms), TimerSetting::ClassicSession),
+        None => (session, TimerSetting::ConsumerSession),
+    };
+
+    let timers = &group.transient;
+    let revocation = timers.revocations.get(&member.id).filter(|_| member.state == MemberState::Unrevoked);
+    let deadlines =
+        [timers.joins.get(&member.id), timers.syncs.get(&member.id), revocation.map(|(_, at)| at)];
+    let rebalance = deadlines.into_iter().flatten().min();
+
+    MemberTimers {
+        session: timers.sessions.get(&member.id).map(|at| Timer::ending(*at, length, setting)),
+        rebalance: rebalance
+            .map(|at| Timer::ending(*at, millis(member.rebalance_timeout_ms), TimerSetting::MaxPollInterval)),
     }
 }
 
@@ -74,10 +137,8 @@ fn classic_group_wait(group: &ClassicGroup) -> Option<RebalanceWait> {
 }
 
 fn consumer_group_wait(group: &ConsumerGroup) -> Option<RebalanceWait> {
-    let awaited = |member: &super::consumer::state::Member| AwaitedMember {
-        id: member.id.clone(),
-        client_id: member.client_id.clone(),
-    };
+    let awaited =
+        |member: &Member| AwaitedMember { id: member.id.clone(), client_id: member.client_id.clone() };
     let revoking: Vec<_> =
         group.members.values().filter(|m| m.state == MemberState::Unrevoked).map(awaited).collect();
     if !revoking.is_empty() {

@@ -36,7 +36,7 @@ use crate::metadata::{ImageDelta, MetadataImage};
 use crate::mutant::{Mutant, Mutants};
 use crate::net::RequestToken;
 
-pub use inspect::{AwaitedMember, RebalanceWait};
+pub use inspect::{AwaitedMember, MemberTimers, RebalanceWait};
 use membership::ClassicGroups;
 use offset_requests::{PendingCommit, PendingFetch};
 use offsets::{OffsetKey, OffsetWriter, Offsets, push_tombstone};

@@ -21,7 +21,8 @@ use wire::{ErrorCode, Uuid};
 
 use super::classic::{ClassicGroup, InitialDelay, Member, State};
 use super::responses::{
-    emit_assignments, emit_member_left, respond_join_error, respond_joined, respond_sync, transition_to,
+    emit_assignments, emit_expiry, emit_member_left, respond_join_error, respond_joined, respond_sync,
+    transition_to,
 };
 use super::{Cx, DeferredEvent};
 use crate::event::{Event, SESSION_EXPIRED};
@@ -657,6 +658,7 @@ pub(super) fn expire(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, now: Instant
         .map(|m| m.id.clone())
         .collect();
     for id in expired {
+        emit_expiry(cx, &id, group.members.get(&id).map(Member::session));
         left |= remove_member(cx, group, &id, None, SESSION_EXPIRED).is_none();
     }
     if left {
@@ -665,6 +667,9 @@ pub(super) fn expire(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, now: Instant
         maybe_complete_join(cx, group);
     }
     if group.phase_deadline.is_some_and(|until| until <= now) {
+        for member in group.members.values() {
+            emit_expiry(cx, &member.id, group.rebalance_timer(member));
+        }
         on_phase_timeout(cx, group);
     }
 }

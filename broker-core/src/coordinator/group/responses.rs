@@ -9,10 +9,11 @@ use wire::ErrorCode;
 use wire::messages::join_group_response::JoinGroupResponseMember;
 use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
+use wire::timer::Timer;
 
 use super::Cx;
 use super::classic::{ClassicGroup, Member, State};
-use crate::event::{Event, GroupAssignment, TopicPartition};
+use crate::event::{Event, GroupAssignment, Peer, TopicPartition};
 use crate::net::RequestToken;
 
 const NO_GENERATION: i32 = -1;
@@ -26,6 +27,12 @@ pub(super) fn transition_to(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, to: S
     group.state = to;
     group.state_timestamp_ms = cx.now_ms();
     cx.event(|| Event::GroupStateChanged { group: id, from: Some(from), to: to.name(), generation });
+}
+
+pub(super) fn emit_expiry(cx: &mut Cx<'_, '_>, member: &Arc<str>, timer: Option<Timer>) {
+    if let Some(timer) = timer {
+        cx.event(|| Event::TimerExpired { peer: Peer::Member(member.clone()), timer });
+    }
 }
 
 pub(super) fn emit_member_left(cx: &mut Cx<'_, '_>, group: &ClassicGroup, member: &Member, reason: &str) {

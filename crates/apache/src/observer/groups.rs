@@ -10,11 +10,12 @@ use broker_core::coordinator::Shard;
 use broker_core::coordinator::group::offsets::OffsetKey;
 use broker_core::coordinator::group::{GroupShard, GroupView};
 use broker_core::coordinator::runtime::BatchInfo;
-use broker_core::event::{Event, GroupAssignment, SESSION_EXPIRED, TopicPartition};
+use broker_core::event::{Event, GroupAssignment, Peer, SESSION_EXPIRED, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use wire::batch::{Batch, ControlRecord};
 use wire::messages::{JoinGroupRequest, JoinGroupResponse};
 use wire::sans_io::Nanos;
+use wire::timer::{Timer, TimerSetting};
 use world::SimTime;
 
 use super::Step;
@@ -296,8 +297,15 @@ impl Groups {
 }
 
 impl Member {
+    fn session(&self, default_timeout: Nanos) -> Timer {
+        match self.session_timeout {
+            Some(timeout) => Timer::starting(self.last_heard.mono(), timeout, TimerSetting::ClassicSession),
+            None => Timer::starting(self.last_heard.mono(), default_timeout, TimerSetting::ConsumerSession),
+        }
+    }
+
     fn is_expired(&self, now: SimTime, default_timeout: Nanos) -> bool {
-        now.since(self.last_heard) >= self.session_timeout.unwrap_or(default_timeout)
+        self.session(default_timeout).deadline <= now.mono()
     }
 }
 
@@ -340,7 +348,13 @@ impl Group {
             let reason = match () {
                 () if stays(member) => return true,
                 () if known.is_leaving => "the member left",
-                () if known.is_expired(now, timeout) => SESSION_EXPIRED,
+                () if known.is_expired(now, timeout) => {
+                    events.push(Event::TimerExpired {
+                        peer: Peer::Member(member.clone()),
+                        timer: known.session(timeout),
+                    });
+                    SESSION_EXPIRED
+                }
                 () => "the coordinator removed or replaced it",
             };
             events.push(Event::GroupMemberLeft {

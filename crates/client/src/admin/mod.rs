@@ -33,6 +33,7 @@ use alloc::vec::Vec;
 use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
+use wire::timer::TimerSetting;
 use wire::{ApiKey, Request, Rope};
 
 use crate::Rng;
@@ -150,8 +151,8 @@ impl RequestSender<'_> {
     }
 
     fn send<'r, R: Request<'r>>(self, request: &R) {
-        let options =
-            SendOptions { version: self.version, timeout: Some(self.timeout), expects_response: true };
+        let timeout = Some((self.timeout, TimerSetting::RequestTimeout));
+        let options = SendOptions { version: self.version, timeout, expects_response: true };
         self.net.send(self.now, self.node, request, options, self.request, self.out);
     }
 }

@@ -2,6 +2,8 @@
 
 use alloc::sync::Arc;
 
+use wire::timer::Timer;
+
 use super::Consumer;
 use crate::event::TopicPartition;
 use crate::net::ConnectionView;
@@ -38,6 +40,11 @@ impl Consumer {
     pub fn awaits_poll(&self, partition: &TopicPartition) -> bool {
         let node = self.partition_key(partition).and_then(|key| self.partitions.get(&key)?.node);
         node.and_then(|node| self.sources.get(&node)).is_some_and(|source| source.buffered > 0)
+    }
+
+    /// Returns the last pause before a retry, which may have ended.
+    pub fn last_backoff(&self) -> Option<Timer> {
+        self.last_backoff
     }
 
     /// Returns true while the application waits in `close`.

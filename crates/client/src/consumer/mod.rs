@@ -35,6 +35,7 @@ use wire::batch::Record;
 use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::{Cursor, SortedMap, SortedSet};
+use wire::timer::Timer;
 use wire::{Codecs, Uuid};
 
 use self::awaited::AwaitedLeaders;
@@ -126,6 +127,8 @@ pub struct Consumer {
     end_offsets_pending: SortedSet<PartitionKey>,
     /// Time at which failed end offset lookups are retried.
     end_offsets_retry_at: Instant,
+    /// The last pause before a retry of any request. Only [`Consumer::last_backoff`] reads it.
+    last_backoff: Option<Timer>,
     end_offsets: Vec<(TopicPartition, i64)>,
     error: Option<ClientError>,
     metadata_version: u64,
@@ -168,6 +171,7 @@ impl Consumer {
             buffer: VecDeque::new(),
             end_offsets_pending: SortedSet::new(),
             end_offsets_retry_at: Instant(0),
+            last_backoff: None,
             end_offsets: Vec::new(),
             error: None,
             metadata_version: 0,
@@ -525,7 +529,12 @@ impl Consumer {
     fn back_off(&mut self, now: Instant, key: PartitionKey) {
         if let Some(state) = self.partitions.get_mut(&key) {
             state.lookup_in_flight = false;
-            state.retry_at = now + self.config.common.retry_backoff.after(state.failures, &mut self.rng);
+            state.retry_at = self.config.common.retry_backoff.pause(
+                now,
+                state.failures,
+                &mut self.rng,
+                &mut self.last_backoff,
+            );
             state.failures = state.failures.saturating_add(1);
         }
     }

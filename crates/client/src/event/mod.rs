@@ -19,6 +19,7 @@ pub use named::NamedMessage;
 pub use wire::TopicPartition;
 use wire::batch::{Record, TimestampType};
 use wire::sans_io::{Endpoint, Instant, Nanos};
+use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode};
 
 /// The cause of a [`ClientEvent::Warning`], for code that reacts to it.
@@ -33,6 +34,11 @@ pub enum WarningKind {
     BootstrapDisconnected {
         node: i32,
         endpoint: Box<Endpoint>,
+    },
+    /// The client has closed a connection, because a request or the attempt to connect has timed out.
+    TimedOut {
+        node: i32,
+        timer: Box<Timer>,
     },
     /// The client discarded its brokers and returned to its bootstrap servers.
     Rebootstrap,

@@ -21,6 +21,7 @@ use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use wire::messages::metadata_response::{MetadataResponse, MetadataResponsePartition, MetadataResponseTopic};
 use wire::sans_io::{Endpoint, Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
+use wire::timer::{Timer, TimerSetting};
 
 use crate::Rng;
 use crate::backoff::Backoff;
@@ -100,6 +101,7 @@ pub struct Metadata {
     periodic: bool,
     last_success: Option<Instant>,
     not_before: Instant,
+    last_backoff: Option<Timer>,
     failures: u32,
     no_progress: u32,
     /// Start of the current series of unsuccessful update attempts.
@@ -152,6 +154,7 @@ impl Metadata {
             periodic: false,
             last_success: None,
             not_before: Instant(0),
+            last_backoff: None,
             failures: 0,
             no_progress: 0,
             attempt_started_at: None,
@@ -280,6 +283,15 @@ impl Metadata {
         self.version
     }
 
+    /// Returns the timer that the next refresh waits for: a backoff if one is wanted, and otherwise the cache's age.
+    pub fn refresh_timer(&self) -> Option<Timer> {
+        let due = self.next_update()?;
+        let age = self
+            .last_success
+            .map(|at| Timer::starting(at, self.settings.max_age, TimerSetting::MetadataMaxAge));
+        [self.last_backoff, age].into_iter().flatten().find(|timer| timer.deadline == due)
+    }
+
     /// Requests a refresh as soon as the backoff allows.
     pub fn request_update(&mut self) {
         self.needs_update = true;
@@ -362,7 +374,7 @@ impl Metadata {
     /// Records that the request failed, or that a connection broke while one was due.
     pub fn on_update_failed(&mut self, now: Instant, rng: &mut Rng) {
         self.in_progress = false;
-        self.not_before = now + self.settings.retry_backoff.after(self.failures, rng);
+        self.not_before = self.settings.retry_backoff.pause(now, self.failures, rng, &mut self.last_backoff);
         self.failures = self.failures.saturating_add(1);
     }
 
@@ -388,9 +400,10 @@ impl Metadata {
         if changed {
             self.version += 1;
             self.no_progress = 0;
-            self.not_before = now + self.settings.retry_backoff.after(0, rng);
+            self.not_before = self.settings.retry_backoff.pause(now, 0, rng, &mut self.last_backoff);
         } else {
-            self.not_before = now + self.settings.retry_backoff.after(self.no_progress, rng);
+            self.not_before =
+                self.settings.retry_backoff.pause(now, self.no_progress, rng, &mut self.last_backoff);
             // A periodic refresh without changes does not count as lack of progress.
             self.no_progress = if self.periodic { 0 } else { self.no_progress.saturating_add(1) };
         }

@@ -1,6 +1,8 @@
 //! Connection lifecycle: setup with ApiVersions, responses, throttling, disconnects and timeouts.
 
+use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 
 use wire::error::ErrorCode;
 use wire::messages::api_versions_request::ApiVersionsRequest;
@@ -83,8 +85,7 @@ impl<C> NetworkClient<C> {
             client_software_version: SOFTWARE.1.into(),
             ..ApiVersionsRequest::default()
         };
-        let deadline = now + self.settings.request_timeout;
-        self.transmit(now, index, &request, version, (deadline, RequestKind::Versions), out);
+        self.transmit(now, index, &request, version, RequestKind::Versions, out);
     }
 
     pub(super) fn received(&mut self, now: Instant, conn: ConnId, received: Rope, out: &mut Outputs) {
@@ -219,6 +220,14 @@ impl<C> NetworkClient<C> {
         self.on_disconnected(now, index, false);
     }
 
+    /// Closes a connection whose timer has expired.
+    fn time_out(&mut self, now: Instant, index: usize, text: String, out: &mut Outputs) {
+        let node = &self.nodes[index];
+        let timer = Box::new(node.timer().expect("an overdue connection has a timer"));
+        out.event(|| ClientEvent::Warning { kind: WarningKind::TimedOut { node: node.id, timer }, text });
+        self.drop_connection(now, index, true, out);
+    }
+
     /// Closes a connection from this side.
     #[cold]
     #[inline(never)]
@@ -270,12 +279,10 @@ impl<C> NetworkClient<C> {
                     node.id,
                     node.setup_timeout.as_millis()
                 );
-                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
-                self.drop_connection(now, index, true, out);
+                self.time_out(now, index, text, out);
             } else if node.is_request_overdue(expired_by) {
                 let text = format!("Disconnecting from node {} due to request timeout.", node.id);
-                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
-                self.drop_connection(now, index, true, out);
+                self.time_out(now, index, text, out);
             } else if node.is_idle(now, self.settings.max_idle) {
                 self.drop_connection(now, index, false, out);
             }

@@ -1,10 +1,11 @@
 //! Read-only views of a client's connections, which explain what it waits for.
 
 use wire::sans_io::{Endpoint, Instant};
+use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode};
 
 use super::NetworkClient;
-use super::node::{Node, State};
+use super::node::State;
 
 /// The state of the connection to one broker, bootstrap server or coordinator.
 #[derive(Clone, Copy, Debug)]
@@ -16,8 +17,10 @@ pub struct ConnectionView<'a> {
     pub is_ready: bool,
     /// The oldest request that has no response.
     pub oldest_request: Option<ApiKey>,
-    /// The time since which that request, or the handshake, has been waiting.
-    pub waiting_since: Option<Instant>,
+    /// The first timeout of a request, or that of the attempt to connect.
+    pub timeout: Option<Timer>,
+    /// The pause after the connection was closed, which may have ended.
+    pub backoff: Option<Timer>,
     /// The time at which the connection was opened, unless it is closed.
     pub opened_at: Option<Instant>,
     /// True if as many requests are in flight as may be.
@@ -45,7 +48,8 @@ impl<C> NetworkClient<C> {
                 endpoint: &node.endpoint,
                 is_ready: node.state == State::Ready,
                 oldest_request: node.in_flight.front().map(|request| request.key),
-                waiting_since: self.waiting_since(node),
+                timeout: node.timer().filter(|_| node.state != State::Disconnected),
+                backoff: node.timer().filter(|_| node.state == State::Disconnected),
                 opened_at: node.conn.and(node.last_attempt),
                 is_full: node.in_flight.len() >= self.settings.max_in_flight,
                 throttled_until: node.throttled_until,
@@ -57,12 +61,5 @@ impl<C> NetworkClient<C> {
     /// Returns Kafka's name of the error of the last login, if none has succeeded since.
     pub fn login_error(&self) -> Option<ErrorCode> {
         self.authentication_failure.as_ref().map(|failure| failure.error.origin())
-    }
-
-    fn waiting_since(&self, node: &Node<C>) -> Option<Instant> {
-        // Only the deadline of a request is kept. That of JoinGroup is later, but nothing is sent behind it.
-        let sent = |deadline: Instant| Instant(deadline.0.saturating_sub(self.settings.request_timeout.0));
-        let request = node.in_flight.front().map(|request| sent(request.deadline).min(node.last_used));
-        request.or((node.state == State::Connecting).then_some(node.last_used))
     }
 }

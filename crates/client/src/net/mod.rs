@@ -32,6 +32,7 @@ use alloc::vec::Vec;
 use wire::EncodeError;
 use wire::frame::{decode_response, encode_request};
 use wire::sans_io::{Endpoint, Instant, Nanos};
+use wire::timer::{Timer, TimerSetting};
 use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
 
 use crate::Rng;
@@ -148,6 +149,10 @@ impl<C> NetworkClient<C> {
     /// `request.timeout.ms`.
     pub fn request_timeout(&self) -> Nanos {
         self.settings.request_timeout
+    }
+
+    fn request_timer(&self, now: Instant) -> Timer {
+        Timer::starting(now, self.settings.request_timeout, TimerSetting::RequestTimeout)
     }
 
     /// `client.id`.
@@ -305,9 +310,12 @@ impl<C> NetworkClient<C> {
         let version = options.version;
         let correlation = self.transmit_frame(now, index, encode, out);
         if options.expects_response {
-            let deadline = now + options.timeout.unwrap_or(self.settings.request_timeout);
+            let timeout = match options.timeout {
+                Some((length, setting)) => Timer::starting(now, length, setting),
+                None => self.request_timer(now),
+            };
             let kind = RequestKind::Call(call);
-            self.nodes[index].on_sent(now, InFlight { correlation, key, version, deadline, kind });
+            self.nodes[index].on_sent(now, InFlight { correlation, key, version, timeout, kind });
         } else {
             let (node, outcome) = (id, Outcome::Sent);
             self.completions.push_back(Completion { call, node, key, version, correlation, outcome });
@@ -374,12 +382,13 @@ impl<C> NetworkClient<C> {
         index: usize,
         request: &R,
         version: i16,
-        (deadline, kind): (Instant, RequestKind<C>),
+        kind: RequestKind<C>,
         out: &mut Outputs,
     ) {
         let frame = self.encode(version, request, out);
         let correlation = self.transmit_frame(now, index, |_, _| frame, out);
-        self.nodes[index].on_sent(now, InFlight { correlation, key: R::KEY, version, deadline, kind });
+        let timeout = self.request_timer(now);
+        self.nodes[index].on_sent(now, InFlight { correlation, key: R::KEY, version, timeout, kind });
     }
 
     fn transmit_frame(
@@ -415,8 +424,8 @@ impl<C> NetworkClient<C> {
 pub struct SendOptions {
     /// A version returned by [`NetworkClient::version`].
     pub version: i16,
-    /// Request timeout; `None` means `request.timeout.ms`.
-    pub timeout: Option<Nanos>,
+    /// The request's timeout, and the setting that it follows from. `None` means `request.timeout.ms`.
+    pub timeout: Option<(Nanos, TimerSetting)>,
     /// False for a request without a response (acks=0).
     pub expects_response: bool,
 }

@@ -9,6 +9,7 @@ use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 use wire::security::ClientSession;
+use wire::timer::{Timer, TimerSetting};
 use wire::{ApiKey, DecodeError, Message, Reader, Rope, VersionRange};
 
 use crate::Rng;
@@ -37,7 +38,7 @@ pub(super) struct InFlight<C> {
     pub correlation: i32,
     pub key: ApiKey,
     pub version: i16,
-    pub deadline: Instant,
+    pub timeout: Timer,
     pub kind: RequestKind<C>,
 }
 
@@ -165,10 +166,10 @@ impl<C> Node<C> {
     pub fn throttle(&mut self, now: Instant, time: Nanos) {
         self.throttled_until = self.throttled_until.max(Some(now + time));
         for request in &mut self.in_flight {
-            request.deadline += time;
+            request.timeout.deadline += time;
         }
         self.response_deadline =
-            self.in_flight.iter().map(|request| request.deadline).fold(Instant::NEVER, Instant::min);
+            self.in_flight.iter().map(|request| request.timeout.deadline).fold(Instant::NEVER, Instant::min);
     }
 
     /// Returns true if the node is still throttled, and clears an expired throttle.
@@ -216,7 +217,7 @@ impl<C> Node<C> {
     pub fn on_sent(&mut self, now: Instant, request: InFlight<C>) {
         self.last_used = now;
         self.response_deadline =
-            request.deadline.or_sooner(self.in_flight.front().map(|_| self.response_deadline));
+            request.timeout.deadline.or_sooner(self.in_flight.front().map(|_| self.response_deadline));
         self.in_flight.push_back(request);
     }
 
@@ -224,7 +225,8 @@ impl<C> Node<C> {
     #[inline]
     pub fn pop_in_flight(&mut self) -> Option<InFlight<C>> {
         if self.in_flight.len() > 1 {
-            self.response_deadline = self.in_flight.range(1..).map(|request| request.deadline).min()?;
+            self.response_deadline =
+                self.in_flight.range(1..).map(|request| request.timeout.deadline).min()?;
         }
         self.in_flight.pop_front()
     }
@@ -250,8 +252,26 @@ impl<C> Node<C> {
         self.last_attempt.map(|time| time + self.setup_timeout)
     }
 
+    /// Returns the timer that ends the present state: the first timeout of a request, that of the attempt to connect, or
+    /// the pause before the next attempt.
+    pub fn timer(&self) -> Option<Timer> {
+        match self.state {
+            State::Disconnected => Some(self.backoff.timer(
+                self.last_attempt?,
+                self.reconnect_after,
+                TimerSetting::ReconnectBackoff,
+            )),
+            State::Connecting => {
+                Some(self.setup.timer(self.last_attempt?, self.setup_timeout, TimerSetting::ConnectionSetup))
+            }
+            State::CheckingVersions | State::Ready => {
+                self.in_flight.iter().map(|request| request.timeout).min_by_key(|timer| timer.deadline)
+            }
+        }
+    }
+
     pub fn is_request_overdue(&self, now: Instant) -> bool {
-        self.in_flight.iter().any(|request| request.deadline <= now)
+        self.in_flight.iter().any(|request| request.timeout.deadline <= now)
     }
 
     pub fn is_idle(&self, now: Instant, max_idle: Nanos) -> bool {
@@ -268,7 +288,7 @@ impl<C> Node<C> {
     pub fn internal_timeout(&self) -> Instant {
         let internal = self.in_flight.iter().filter(|request| !matches!(request.kind, RequestKind::Call(_)));
         let setup = self.setup_deadline().filter(|_| self.state == State::Connecting);
-        internal.map(|request| request.deadline).fold(Instant::NEVER, Instant::min).or_sooner(setup)
+        internal.map(|request| request.timeout.deadline).fold(Instant::NEVER, Instant::min).or_sooner(setup)
     }
 
     /// Returns the time of the node's next timeout or backoff expiry. During a sleep, the end of the sleep replaces

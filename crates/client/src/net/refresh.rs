@@ -79,7 +79,7 @@ impl<C> NetworkClient<C> {
             self.metadata.on_update_failed(now, &mut self.rng);
             return;
         };
-        let deadline = now + self.settings.request_timeout;
+        let timeout = self.request_timer(now);
         let frame = if uses_controllers {
             let request = DescribeClusterRequest {
                 endpoint_type: CONTROLLER_ENDPOINT_TYPE,
@@ -91,7 +91,7 @@ impl<C> NetworkClient<C> {
         };
         let correlation = self.correlation();
         let node = &mut self.nodes[index];
-        node.on_sent(now, InFlight { correlation, key, version, deadline, kind: RequestKind::Metadata });
+        node.on_sent(now, InFlight { correlation, key, version, timeout, kind: RequestKind::Metadata });
         node.transmit(now, frame, out);
         self.metadata.on_request_sent();
     }

@@ -46,7 +46,7 @@ pub(super) struct Idempotence {
     /// True while InitProducerId is in flight.
     init_in_flight: bool,
     /// Time at which a failed InitProducerId is retried.
-    retry_at: Option<Instant>,
+    pub retry_at: Option<Instant>,
     /// Partitions whose sequence numbers must restart in a new epoch.
     renumber: SortedSet<SlotIndex>,
     /// Fatal error, after which nothing can be sent.

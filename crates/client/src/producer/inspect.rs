@@ -4,13 +4,28 @@ use alloc::sync::Arc;
 
 use wire::ErrorCode;
 use wire::sans_io::Instant;
+use wire::timer::{Timer, TimerSetting};
 
 use super::Producer;
 use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::Metadata;
 use crate::net::ConnectionView;
 
+/// What keeps the oldest batch of a partition from its outcome.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchWait {
+    /// It was sent to this broker, which may no longer be the leader.
+    Response(i32),
+    /// An attempt has failed. The pause may have ended.
+    Backoff(Timer),
+}
+
 impl Producer {
+    /// Returns `None` if the partition has no batch, or one that may be sent as soon as its leader is ready.
+    pub fn batch_wait(&self, partition: &TopicPartition) -> Option<BatchWait> {
+        self.accumulator.batch_wait(partition)
+    }
+
     /// Returns the creation time and the partition of the oldest batch without an outcome. O(1).
     pub fn oldest_batch(&self) -> Option<(Instant, &TopicPartition)> {
         self.accumulator.oldest()
@@ -29,6 +44,13 @@ impl Producer {
     /// Returns the partitions of the messages without an outcome.
     pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.accumulator.pending_partitions()
+    }
+
+    /// Returns the last pause before a request for a producer id or a transaction is retried. It may have ended.
+    pub fn last_backoff(&self) -> Option<Timer> {
+        let of_transaction = self.transactions.as_ref().and_then(|it| it.retry_at);
+        let end = self.idempotence.retry_at.max(of_transaction)?;
+        Some(Timer::ending(end, self.config.common.retry_backoff.initial, TimerSetting::RetryBackoff))
     }
 
     /// Returns true if the producer is idempotent, and sends nothing until a broker has given it an id.

@@ -51,6 +51,7 @@ use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
 use accumulator::{Accumulator, SlotIndex};
 use idempotence::Idempotence;
+pub use inspect::BatchWait;
 pub use transaction::TransactionState;
 use transaction::{TransactionCall, Transactions};
 

@@ -146,7 +146,7 @@ fn kafka_wording(
             std::iter::once(line).chain(bootstrap(*node, endpoint)).collect()
         }
         WarningKind::BootstrapDisconnected { node, endpoint } => Vec::from_iter(bootstrap(*node, endpoint)),
-        WarningKind::Rebootstrap | WarningKind::Other => vec![text.to_owned()],
+        WarningKind::TimedOut { .. } | WarningKind::Rebootstrap | WarningKind::Other => vec![text.to_owned()],
     }
 }
 

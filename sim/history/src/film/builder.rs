@@ -453,11 +453,11 @@ impl Film {
             else {
                 continue;
             };
-            let latest = at.0.saturating_sub(history.process(ProcId(controller)).timeouts.session.0);
-            let broker = cluster.and_then(|cluster| history.node(cluster, *broker));
+            let Some(broker) = cluster.and_then(|cluster| history.node(cluster, *broker)) else { continue };
+            let latest = history.last_session(broker, ProcId(controller), *at).start().0;
             let sent = self.frames[..self.frames.partition_point(|it| it.sent.0 <= latest)].iter().rev();
             let heartbeats = sent.filter(|it| {
-                it.api == ApiKey::BrokerHeartbeat as i16 && !it.is_response && Some(ProcId(it.from)) == broker
+                it.api == ApiKey::BrokerHeartbeat as i16 && !it.is_response && ProcId(it.from) == broker
             });
             let last = heartbeats.filter_map(|it| it.taken).find(|taken| taken.0 <= latest);
             *since = (last.map_or(latest, |taken| taken.0) as i64 - self.origin.0 as i64) / 1_000;

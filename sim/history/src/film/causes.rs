@@ -5,24 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::event::SESSION_EXPIRED;
 use checkers::program::Acknowledgement;
 use checkers::{Checker, Violation};
 use reports::VerbKind;
 use scenario::ClusterId;
-use wire::ApiKey;
-use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::fact::Fact;
 use super::format::{Intercept, Kind, Loss, Reason};
 use super::{Fate, Film, Message};
-use crate::run::{Fault, How, Period, RunHistory, before};
-
-/// The time that an election can take, from the last response of the quorum's leader or from the start of a tool.
-const ELECTION_TIME: Nanos = Nanos::from_secs(10);
-/// The default of `session.timeout.ms`.
-const MEMBER_SESSION: Nanos = Nanos::from_secs(45);
+use crate::run::{Fault, How, Period, RunHistory};
 
 /// What a fact is about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -131,10 +123,6 @@ impl<'a> Linker<'a> {
         own.map(|distance| first + distance).or(step)
     }
 
-    fn obstacle(&self, from: ProcId, to: ProcId, apis: &[ApiKey], wait: Period) -> Option<usize> {
-        self.fact_of(Fault::behind(wait, self.history.faults_on_path(from, to, apis))?)
-    }
-
     /// Returns the step that has removed the last obstacle between two processes during a wait.
     fn repair(&self, from: ProcId, to: ProcId, wait: Period) -> Option<usize> {
         let ended = self.history.faults_on_path(from, to, &[]);
@@ -179,9 +167,8 @@ impl<'a> Linker<'a> {
             Kind::Truncated { partition, .. } => self.last(Key::Role(fact.proc, *partition)),
             Kind::Elected { votes, .. } => {
                 let previous = &facts[self.last(Key::Elected)?];
-                let (leader, voters) = (ProcId(previous.proc?), votes.iter().filter_map(|id| self.node(*id)));
-                let faults = voters.flat_map(|voter| history.faults_on_path(voter, leader, &[]));
-                self.fact_of(Fault::behind(before(at, ELECTION_TIME).max(previous.at)..=at, faults)?)
+                let voters = votes.iter().filter_map(|id| self.node(*id));
+                self.fact_of(history.behind_election(ProcId(previous.proc?), voters, previous.at..=at)?)
             }
             Kind::Acknowledged { partition, since, .. } => {
                 let (partition, since) = ((*partition)? as usize, self.film.instant(*since));
@@ -193,25 +180,16 @@ impl<'a> Linker<'a> {
             Kind::Joined { client, .. } => {
                 process(history.named(client)).filter(|it| Some(*it) > self.last(Key::Joined(client)))
             }
-            Kind::Left { member, why, .. } => self.departure_cause(member, why, proc?, at),
+            Kind::Left { member, .. } => {
+                let (client, joined) = self.film.members.get(member.as_str())?;
+                self.fact_of(history.behind_departure(member, history.named(client)?, *joined..=at)?)
+            }
             Kind::Group { group, .. } | Kind::Assigned { group, .. } => self.last(Key::Group(group)),
             Kind::Owns { lost: false, .. } => self.last(Key::Assigned(history.name(proc?))),
             // A client that ends or restarts ends its open transaction.
             Kind::Transaction { id, .. } => process(history.named(id)).max(self.last(Key::Transaction(id))),
             _ => None,
         }
-    }
-
-    fn departure_cause(&self, member: &str, why: &str, coordinator: ProcId, at: SimTime) -> Option<usize> {
-        let &(ref client, joined) = self.film.members.get(member)?;
-        let client = self.history.named(client)?;
-        // The member may be that of a process which has been started again since.
-        let end = self.history.faults_of(client).find(|it| it.ends_process() && it.overlaps(&(joined..=at)));
-        if end.is_some() || why != SESSION_EXPIRED {
-            return self.fact_of(end?);
-        }
-        let apis = [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat];
-        self.obstacle(client, coordinator, &apis, before(at, MEMBER_SESSION).max(joined)..=at)
     }
 
     fn process_cause(&self, proc: ProcId, at: SimTime, event: &str) -> Option<usize> {
@@ -254,16 +232,14 @@ impl<'a> Linker<'a> {
             })
         };
         let command = |tool| self.step(self.history.command(at, tool, &[]));
-        let election = || command("kafka-leader-election").filter(|it| facts[*it].at + ELECTION_TIME >= at);
+        let election = || self.step(self.history.election_command(at));
         match reason {
             Reason::BrokerFenced
             | Reason::BrokerUnfenced
             | Reason::ControlledShutdown
             | Reason::BrokerRegistered => of_broker().or(self.last(Key::Broker(broker?))),
             Reason::AlterPartition if removed.is_some() => {
-                let leader = self.node(leader)?;
-                let wait = before(at, self.history.process(leader).timeouts.lag)..=at;
-                self.obstacle(self.node(removed?)?, leader, &[], wait)
+                self.fact_of(self.history.behind_lag(self.node(removed?)?, self.node(leader)?, at)?)
             }
             Reason::AlterPartition => {
                 let left = facts[self.last(Key::Removed(partition, added?))?].at;

@@ -1,7 +1,9 @@
 //! A chain of causes.
 
+use reports::outage::is_most;
 use reports::{Cause, CauseKind, Setting};
 use wire::sans_io::Nanos;
+use wire::timer::Timer;
 use world::SimTime;
 
 use super::faults::{Fault, GRAVE};
@@ -14,6 +16,8 @@ pub(crate) struct Chain {
     links: Vec<Cause>,
     /// See [`Fault::harm`]. A condition that still holds is grave.
     harm: Nanos,
+    /// The timers that links wait for, in the order of the links.
+    timers: Vec<Timer>,
 }
 
 impl Chain {
@@ -22,7 +26,7 @@ impl Chain {
     }
 
     pub fn of(cause: Cause) -> Chain {
-        Chain { links: vec![cause], harm: GRAVE }
+        Chain { links: vec![cause], harm: GRAVE, timers: Vec::new() }
     }
 
     pub fn weighed(self, fault: &Fault) -> Chain {
@@ -64,9 +68,35 @@ impl Chain {
         self
     }
 
+    /// Records that the last link holds until a timer expires.
+    pub fn until(mut self, timer: Timer) -> Chain {
+        self.timers.push(timer);
+        self
+    }
+
+    /// Of two things that a client needs, returns the second only if timers show that it comes later.
+    pub fn later(first: Option<Chain>, second: impl FnOnce() -> Option<Chain>) -> Option<Chain> {
+        let Some(first) = first else { return second() };
+        let deadline = |chain: &Chain| chain.timers.first().map(|timer| timer.deadline);
+        let later = deadline(&first).and_then(|_| second()).filter(|it| deadline(it) > deadline(&first));
+        Some(later.unwrap_or(first))
+    }
+
+    /// Drops the settings of the timers that were far from expiring when the wait ended. They have not decided it.
+    pub fn end_at(&mut self, end: SimTime) {
+        let root = self.links.len() - 1;
+        for timer in self.timers.iter().filter(|it| !is_most(end.mono().since(it.started).0, it.length().0)) {
+            for link in &mut self.links[..root] {
+                link.setting.take_if(|setting| setting.name == timer.setting.name());
+            }
+        }
+    }
+
     pub fn because(mut self, reason: Chain) -> Chain {
         self.links.extend(reason.links);
         self.harm = reason.harm;
+        self.timers.extend(reason.timers);
+        self.timers.truncate(MAX_LINKS);
         // Processes that make each other fail in turn would have ever longer chains.
         if self.links.len() > MAX_LINKS {
             self.links.drain(MAX_LINKS / 2..self.links.len() - MAX_LINKS / 2);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use broker_core::event::Event;
-use client::event::TransactionEnd;
+use client::event::{TransactionEnd, WarningKind};
 use client::{ClientEvent, ReportedError};
 use reports::VerbKind;
 use scenario::ClusterId;
@@ -127,6 +127,7 @@ impl RunHistory {
 
     fn on_node_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, event: &Event) {
         match event {
+            Event::TimerExpired { peer, timer } => self.expiries.add(at, proc, peer, *timer),
             Event::LogDirOffline { dir, reason } => {
                 self.process_mut(proc).offline_dir = Some(format!("{dir} is offline ({reason})"));
             }
@@ -136,6 +137,7 @@ impl RunHistory {
             Event::GroupMemberJoined { group, member, client_id, .. } => {
                 self.group_mut(at, cluster, group).on_join(MemberChange {
                     at,
+                    joined: at,
                     member: member.clone(),
                     client_id: Some(client_id.clone()),
                     reason: None,
@@ -241,6 +243,9 @@ impl RunHistory {
             ClientEvent::GroupJoined { ref member, .. } if process.member.as_ref() != Some(member) => {
                 process.previous_member =
                     process.member.replace(member.clone()).or(process.previous_member.take());
+            }
+            ClientEvent::Warning { kind: WarningKind::TimedOut { ref timer, .. }, .. } => {
+                process.last_timeout = Some(**timer)
             }
             ClientEvent::TransactionBegan { ref transactional_id, .. } => {
                 process.transaction = Some((transactional_id.clone(), at));

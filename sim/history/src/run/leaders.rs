@@ -4,9 +4,10 @@ use broker_core::event::{ChangeReason, Event};
 use checkers::program::Acknowledgement;
 use scenario::ClusterId;
 use wire::ApiKey;
+use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::{Fault, Period, RunHistory, before};
+use super::{Fault, Period, RunHistory, StepId};
 
 /// The leaders of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -133,12 +134,11 @@ impl RunHistory {
         self.behind_silence(leader, controller, election.at).filter(|_| is_forced)
     }
 
-    /// Returns the fault that has kept a broker's heartbeats from a controller in the session before `at`.
-    pub(crate) fn behind_silence(&self, broker: ProcId, controller: ProcId, at: SimTime) -> Option<Fault> {
-        let since = before(at, self.process(controller).timeouts.session);
-        // A controller that starts gives each broker a new session.
-        let faults = self.faults_on_path(broker, controller, &[]);
-        Fault::behind(since..=at, faults.filter(|it| it.proc == broker || !it.ends_process()))
+    /// Returns the command that has asked for an election of a partition's leader at `at`.
+    pub(crate) fn election_command(&self, at: SimTime) -> Option<StepId> {
+        /// The time that the tool can take to start and to reach the controller.
+        const TOOL_TIME: Nanos = Nanos::from_secs(10);
+        self.command(at, "kafka-leader-election", &[]).filter(|step| self.steps[*step].at + TOOL_TIME >= at)
     }
 
     /// Returns the fault that has kept a leader's response from a producer.

@@ -25,6 +25,8 @@ pub(crate) struct GroupHistory {
 #[derive(Clone, Debug)]
 pub(crate) struct MemberChange {
     pub at: SimTime,
+    /// The start of the membership. A static member that returns gets a new id without joining, and then this is `at`.
+    pub joined: SimTime,
     pub member: Arc<str>,
     pub client_id: Option<Arc<str>>,
     /// The coordinator's reason for a member that left.
@@ -44,8 +46,12 @@ impl GroupHistory {
 
     pub(super) fn on_leave(&mut self, at: SimTime, member: &Arc<str>, reason: &Arc<str>) {
         let index = self.members.iter().position(|known| known.member == *member);
-        let client_id = index.and_then(|index| self.members.remove(index).client_id);
-        let change = MemberChange { at, member: member.clone(), client_id, reason: Some(reason.clone()) };
+        let arrival = index.map(|index| self.members.remove(index));
+        let joined = arrival.as_ref().map_or(at, |it| it.at);
+        let client_id = arrival.and_then(|it| it.client_id);
+
+        let change =
+            MemberChange { at, joined, member: member.clone(), client_id, reason: Some(reason.clone()) };
         if self.departures.len() == MAX_DEPARTURES {
             self.departures.remove(0);
         }

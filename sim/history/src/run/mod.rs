@@ -3,6 +3,7 @@
 
 mod chain;
 mod events;
+mod expiries;
 mod faults;
 mod leaders;
 mod members;
@@ -17,10 +18,13 @@ use reports::{Cause, CauseKind, CausingStep, VerbKind};
 use scenario::{ClusterId, Step, Verb};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
+use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode};
 use world::{FaultKind, ProcId, SimTime, World};
 
 pub(crate) use chain::Chain;
+use expiries::Expiries;
+pub use expiries::Timeouts;
 pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, Period};
 pub(crate) use leaders::Election;
 pub use leaders::{Leaders, Term};
@@ -44,6 +48,7 @@ pub struct RunHistory {
     /// Indexed by process id.
     processes: Vec<ProcessHistory>,
     nobody: ProcessHistory,
+    expiries: Expiries,
     links: Vec<(SimTime, Option<StepId>, LinkChange)>,
     pub(crate) groups: SortedMap<ClusterId, SortedMap<Arc<str>, GroupHistory>>,
     /// The transactional id of each producer id.
@@ -94,19 +99,12 @@ impl StepRecord {
     }
 }
 
-/// A node's `broker.session.timeout.ms` and `replica.lag.time.max.ms`.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Timeouts {
-    pub session: Nanos,
-    pub lag: Nanos,
-}
-
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProcessHistory {
     name: Arc<str>,
     host: Option<u32>,
     pub node: Option<(ClusterId, i32)>,
-    pub timeouts: Timeouts,
+    timeouts: Timeouts,
     faults: Vec<Fault>,
     /// The last start, with its step unless it was a restart or the start of the scenario.
     pub start: Option<(SimTime, Option<StepId>)>,
@@ -121,6 +119,8 @@ pub(crate) struct ProcessHistory {
     pub clock: Option<StepId>,
     /// The last time at which a leader has denied a fetch of this follower.
     pub fetch_denied_at: Option<SimTime>,
+    /// The last timer at whose end a client has closed a connection.
+    pub last_timeout: Option<Timer>,
     pub last_error: Option<ErrorSeen>,
     /// The last error other than a timeout or a lost connection.
     pub last_refusal: Option<ErrorSeen>,

@@ -31,6 +31,8 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
+use super::inspect::consumer_member_timers;
+use super::responses::emit_expiry;
 use super::{DeferredEvent, GroupShard};
 use crate::config::{GroupSetting, NodeConfig};
 use crate::coordinator::runtime::{Records, ShardCx};
@@ -53,7 +55,7 @@ pub struct PendingWrite {
     left: Vec<(Arc<str>, &'static str)>,
 }
 
-fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
+pub(super) fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
     Nanos::from_millis(GroupSetting::SESSION_TIMEOUT.effective_ms(config, &image.configs, group).max(1) as u64)
 }
 
@@ -297,6 +299,12 @@ impl GroupShard {
         for id in due {
             let group =
                 self.consumer.groups.get_mut(&id).expect("the id was collected from the groups above");
+            let session = session_timeout(cx.ctx.config, cx.image, &id);
+            for member in group.members.values() {
+                let first = consumer_member_timers(group, member, session).first();
+                emit_expiry(cx, &member.id, first.filter(|timer| timer.deadline <= now));
+            }
+
             let expired = take_expired(group, now);
             if !expired.is_empty() {
                 self.fence(cx, &id, expired, DeferredResponse::None);

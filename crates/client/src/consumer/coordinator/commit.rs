@@ -461,7 +461,7 @@ impl Consumer {
                 // Periodic commits continue meanwhile, so the original offsets may be stale by now.
                 commit.offsets = self.all_consumed();
             }
-            commit.retry_at = now + backoff.after(commit.failures, &mut self.rng);
+            commit.retry_at = backoff.pause(now, commit.failures, &mut self.rng, &mut self.last_backoff);
             let group = self.group_mut();
             commit.failures = commit.failures.saturating_add(1);
             if commit.purpose == CommitPurpose::Prepare {

@@ -228,7 +228,7 @@ impl Consumer {
         let backoff = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         let fetches = &mut group.offset_fetches;
-        fetches.retry_at = now + backoff.after(fetches.failures, &mut self.rng);
+        fetches.retry_at = backoff.pause(now, fetches.failures, &mut self.rng, &mut self.last_backoff);
         fetches.failures = fetches.failures.saturating_add(1);
     }
 

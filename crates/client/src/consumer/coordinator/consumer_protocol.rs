@@ -356,7 +356,7 @@ impl Consumer {
         let membership = group.consumer_member();
         membership.sent = SentFields::default();
         membership.heartbeat_at = now;
-        membership.retry_at = now + backoff.after(membership.failures, &mut self.rng);
+        membership.retry_at = backoff.pause(now, membership.failures, &mut self.rng, &mut self.last_backoff);
         membership.failures = membership.failures.saturating_add(1);
     }
 

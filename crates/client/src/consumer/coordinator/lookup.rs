@@ -115,7 +115,8 @@ impl Consumer {
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         group.lookup.node = Some(id);
         // If the coordinator turns out to be unreachable, the next lookup backs off.
-        group.lookup.retry_at = now + retry.after(group.lookup.failures, &mut self.rng);
+        group.lookup.retry_at =
+            retry.pause(now, group.lookup.failures, &mut self.rng, &mut self.last_backoff);
         if let Membership::Classic(classic) = &mut group.membership {
             classic.session_deadline = now + self.config.session_timeout;
         }
@@ -125,7 +126,8 @@ impl Consumer {
     fn on_coordinator_lookup_failed(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         let backoff = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
-        group.lookup.retry_at = now + backoff.after(group.lookup.failures, &mut self.rng);
+        group.lookup.retry_at =
+            backoff.pause(now, group.lookup.failures, &mut self.rng, &mut self.last_backoff);
         group.lookup.failures = group.lookup.failures.saturating_add(1);
         self.net.metadata.request_update();
         if error.retriable() {

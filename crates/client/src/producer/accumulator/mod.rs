@@ -19,8 +19,10 @@ use smallvec::SmallVec;
 use wire::batch::BatchError;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
+use wire::timer::TimerSetting;
 use wire::{Codecs, Rope};
 
+use super::BatchWait;
 use super::batch::{Codec, CompressionRatio, ProducerBatch, Queue};
 use super::partitioner::Sticky;
 use super::sequences::{ProducerIdAndEpoch, Sequences};
@@ -595,6 +597,22 @@ impl Accumulator {
         batch.maybe_appended = true;
         self.reschedule(index);
         Some((index, batch))
+    }
+
+    pub fn batch_wait(&self, partition: &TopicPartition) -> Option<BatchWait> {
+        let slot = self.slots.iter().find(|slot| slot.partition == *partition)?;
+        let queued = slot.queue.front();
+        if let Some(sent) = slot.in_flight.front().filter(|sent| queued.is_none_or(|it| sent.id < it.id)) {
+            return Some(BatchWait::Response(sent.broker));
+        }
+
+        let batch = queued.filter(|batch| slot.backoff_end(batch) > batch.last_attempt)?;
+        let delay = batch.retry_at.since(batch.last_attempt);
+        Some(BatchWait::Backoff(self.retry_backoff.timer(
+            batch.last_attempt,
+            delay,
+            TimerSetting::RetryBackoff,
+        )))
     }
 
     /// Returns true if any batch has never been sent.

@@ -155,6 +155,8 @@ impl Recording {
 fn is_used(event: &Event) -> bool {
     match event {
         Event::MetadataCommitted { .. } | Event::MetadataAppended { .. } | Event::LogFlushed { .. } => false,
+        // Its times are those of the node's own clock.
+        Event::TimerExpired { .. } => false,
         _ if event.replica().is_some_and(|partition| is_internal(&partition.topic)) => false,
         Event::FetchFailed { .. } | Event::Warning { .. } => narrator::node_event(event).is_some(),
         _ => true,

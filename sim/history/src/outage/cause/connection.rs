@@ -1,11 +1,14 @@
 //! Why a client gets no response from a broker.
 
 use client::TopicPartition;
+use client::consumer::Consumer;
 use client::metadata::Metadata;
 use client::net::ConnectionView;
+use client::producer::Producer;
 use reports::{CauseKind, Setting};
-use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::timer::{Timer, TimerSetting};
+use wire::{ApiKey, ErrorCode};
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, before};
@@ -24,21 +27,26 @@ pub(super) struct Connections<'a> {
     pub proc: ProcId,
     pub metadata: &'a Metadata,
     pub all: Vec<ConnectionView<'a>>,
+    /// The last pause before a retry that does not belong to a connection or the metadata.
+    pub backoff: Option<Timer>,
     /// The start of the wait.
     pub since: SimTime,
 }
 
 impl<'a> Connections<'a> {
-    pub fn new(
-        proc: ProcId,
-        metadata: &'a Metadata,
-        all: impl Iterator<Item = ConnectionView<'a>>,
-        since: SimTime,
-    ) -> Connections<'a> {
-        Connections { proc, metadata, all: all.collect(), since: before(since, EARLIER) }
+    pub fn of_producer(proc: ProcId, producer: &'a Producer, since: SimTime) -> Connections<'a> {
+        let all = producer.connections().collect();
+        let since = before(since, EARLIER);
+        Connections { proc, metadata: producer.metadata(), all, backoff: producer.last_backoff(), since }
     }
 
-    fn to(&self, node: i32) -> Option<&ConnectionView<'a>> {
+    pub fn of_consumer(proc: ProcId, consumer: &'a Consumer, since: SimTime) -> Connections<'a> {
+        let all = consumer.connections().collect();
+        let since = before(since, EARLIER);
+        Connections { proc, metadata: consumer.metadata(), all, backoff: consumer.last_backoff(), since }
+    }
+
+    pub fn to(&self, node: i32) -> Option<&ConnectionView<'a>> {
         self.all.iter().find(|connection| connection.node == node)
     }
 }
@@ -205,29 +213,49 @@ impl Diagnosis<'_> {
         client: &Connections<'_>,
         connection: &ConnectionView<'_>,
     ) -> Option<Chain> {
-        let (name, node) = (self.name(client.proc), self.node_behind(client.proc, connection));
         let reason = self.broken(client.proc, connection).or_else(|| {
+            let node = self.node_behind(client.proc, connection)?;
             // A fault that had ended before a request was sent does not hold it up.
-            let since =
-                connection.waiting_since.map_or(client.since, |at| SimTime(at.0.saturating_sub(SETTLING.0)));
-            self.disturbed_since(client.proc, node?, since).or_else(|| match connection.is_ready {
-                true => self.delayed_frame(client.proc, node?),
-                false => connection.waiting_since.and(self.slow_network(client.proc, node?)),
+            let since = connection.timeout.map_or(client.since, |it| before(SimTime(it.started.0), SETTLING));
+            self.disturbed_since(client.proc, node, since).or_else(|| match connection.is_ready {
+                true => self.delayed_frame(client.proc, node),
+                false => connection.timeout.and(self.slow_network(client.proc, node)),
             })
         })?;
-        let peer = self.peer(client.proc, connection);
+        Some(self.connection_wait(client.proc, connection)?.because(reason))
+    }
+
+    /// Describes what a client waits for on a connection. Its timer counts if the next attempt can fare better.
+    pub(super) fn connection_wait(&self, client: ProcId, connection: &ConnectionView<'_>) -> Option<Chain> {
+        let name = self.name(client);
+        let peer = self.peer(client, connection);
         let chain = match (connection.oldest_request, connection.is_ready) {
             (Some(api), _) => Chain::new(
                 CauseKind::NoResponse,
                 format!("{name} waits for {peer} to respond to its {api} request"),
-            )
-            .setting(self.client_setting(client.proc, "request.timeout.ms")),
+            ),
             (None, false) => {
                 Chain::new(CauseKind::NoConnection, format!("{name} has no connection to {peer}"))
             }
             (None, true) => return None,
         };
-        Some(chain.about(name).because(reason))
+        let chain = chain.about(name);
+
+        let is_for_any_broker =
+            matches!(connection.oldest_request, Some(ApiKey::Metadata | ApiKey::FindCoordinator));
+        let stays_in_charge =
+            |node: ProcId| self.not_serving(node).or_else(|| self.no_controller_for(node)).is_none();
+        let is_futile =
+            |node: ProcId| self.cut(client, node).is_some() && stays_in_charge(node) && !is_for_any_broker;
+        let timeout =
+            connection.timeout.filter(|_| !self.node_behind(client, connection).is_some_and(is_futile));
+        let backoff = connection
+            .backoff
+            .filter(|it| self.is_long_pause(it) && self.broken(client, connection).is_none());
+        Some(match timeout.or(backoff) {
+            Some(timer) => self.client_timer(chain, client, timer),
+            None => chain,
+        })
     }
 
     /// Explains why a client's requests for a partition, which it sends to the broker `target`, get nowhere.
@@ -251,12 +279,16 @@ impl Diagnosis<'_> {
         let text =
             format!("{name} does not know yet that {} leads {partition}", self.node_name(state.leader));
         let is_ahead = cached.is_some_and(|partition| partition.leader_epoch > state.leader_epoch);
-        let reason = waiting
-            .or_else(|| self.former_leader(at, self.node_proc(known?)?, "leader"))
+        let former = || self.former_leader(at, self.node_proc(known?)?, "leader");
+        // A request that times out makes the client ask for metadata.
+        let is_asking = connection.is_some_and(|it| it.timeout.is_some()) && waiting.is_some();
+        let refresh = || self.next_refresh(client, || former().or_else(|| self.past_fault(client, at)));
+        let reason = ((!is_asking).then(refresh).flatten())
+            .or(waiting)
+            .or_else(former)
             .or_else(|| self.uninformed(client))
             .or_else(|| is_ahead.then(|| self.lost_metadata().or_else(|| self.recreated(&at.topic)))?)
-            .or_else(|| self.backing_off(client, at))
-            .or_else(|| self.next_refresh(client));
+            .or_else(|| self.backing_off(client, at));
         Some(Chain::new(CauseKind::StaleClient, text).about(name).because_of(reason))
     }
 
@@ -276,17 +308,29 @@ impl Diagnosis<'_> {
         Some(Chain::new(CauseKind::MetadataMismatch, text).about(name).because(reason?))
     }
 
-    /// Explains a client that has had no error which would make it ask for metadata.
-    fn next_refresh(&self, client: &Connections<'_>) -> Option<Chain> {
-        client.metadata.is_fresh().then(|| {
-            let text = "nothing has made it ask for metadata again".to_owned();
-            Chain::new(CauseKind::MetadataAge, text)
-                .setting(self.client_setting(client.proc, "metadata.max.age.ms"))
-        })
+    /// Explains a client that sends no request for metadata: it pauses, or has had no error which would make it ask.
+    fn next_refresh(
+        &self,
+        client: &Connections<'_>,
+        trigger: impl FnOnce() -> Option<Chain>,
+    ) -> Option<Chain> {
+        let timer = client.metadata.refresh_timer()?;
+        if timer.setting != TimerSetting::MetadataMaxAge {
+            return self.pausing(client.proc, [Some(timer)], trigger);
+        }
+
+        let text = "nothing has made it ask for metadata again".to_owned();
+        let chain = Chain::new(CauseKind::MetadataAge, text).about(self.name(client.proc));
+        Some(self.client_timer(chain, client.proc, timer).perhaps_because(trigger()))
     }
 
     /// Explains a client that has not tried again since the replicas of a partition were disturbed.
     pub(super) fn backing_off(&self, client: &Connections<'_>, at: &TopicPartition) -> Option<Chain> {
+        Some(self.retry_pause(client).because(self.past_fault(client, at)?))
+    }
+
+    /// Returns the gravest fault of a client or of a partition's replicas since the wait began.
+    pub(super) fn past_fault(&self, client: &Connections<'_>, at: &TopicPartition) -> Option<Chain> {
         let leader = self.partition_state(at)?.leader;
         let deposed = self.elections(at).iter().filter(|it| it.at >= client.since).map(|it| it.previous);
         let leaders = deposed.chain([leader]).filter_map(|id| self.node_proc(id));
@@ -299,9 +343,7 @@ impl Diagnosis<'_> {
         let own = self.interrupted_since(client.proc, client.since).filter(|_| !is_closing);
         // Its requests went to the leaders, so a follower is a suspect only if they have had no grave fault.
         let direct = Chain::gravest(leaders.filter_map(fault_of).chain(own.clone())).filter(Chain::is_grave);
-        let reason =
-            direct.or_else(|| Chain::gravest(self.replicas_of(at).filter_map(fault_of).chain(own)))?;
-        Some(self.retry_pause(client).because(reason))
+        direct.or_else(|| Chain::gravest(self.replicas_of(at).filter_map(fault_of).chain(own)))
     }
 
     /// Explains a client that has not tried again since the brokers that it knows were disturbed.
@@ -327,23 +369,5 @@ impl Diagnosis<'_> {
         (self.slow_leader(at, leader))
             .or_else(|| self.slow_network(client.proc, leader))
             .or_else(|| self.quota(client.proc, self.name(leader)))
-    }
-
-    /// Explains a client that has had an error, and whose settings make it pause for long afterwards.
-    pub(super) fn long_backoff(&self, client: &Connections<'_>) -> Option<Chain> {
-        let seen = self.past(client.proc).last_error.filter(|seen| seen.at >= client.since)?;
-        let names =
-            ["retry.backoff.ms", "retry.backoff.max.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms"];
-        let is_long =
-            |pause: Nanos| pause > Nanos::from_secs(1) && self.accounts_for((seen.at, pause), seen.at);
-        let name =
-            names.into_iter().find(|name| self.client_duration(client.proc, name).is_some_and(is_long))?;
-        let text =
-            format!("{} pauses after {} has failed with {}", self.name(client.proc), seen.api, seen.error);
-        Some(
-            Chain::new(CauseKind::Backoff, text)
-                .about(self.name(client.proc))
-                .setting(self.client_setting(client.proc, name)),
-        )
     }
 }

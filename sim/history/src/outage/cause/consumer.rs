@@ -158,7 +158,7 @@ impl Diagnosis<'_> {
             let (name, consumer) = (self.name(proc), self.world.client(proc)?.consumer()?);
             let coordinator = || self.no_coordinator_for(proc, consumer.config().group.as_deref()?, since);
             if consumer.is_closing() {
-                let client = Connections::new(proc, consumer.metadata(), consumer.connections(), since);
+                let client = Connections::of_consumer(proc, consumer, since);
                 let requests = client.all.iter().filter(|connection| connection.oldest_request.is_some());
                 let reason = coordinator()
                     .or_else(|| Chain::gravest(requests.filter_map(|it| self.waiting_on(&client, it))))
@@ -202,7 +202,7 @@ impl Diagnosis<'_> {
 
     fn owner_wait(&self, unread: &Unread<'_>, proc: ProcId, consumer: &Consumer) -> Option<Chain> {
         let (at, since) = (&unread.partition, unread.since);
-        let client = Connections::new(proc, consumer.metadata(), consumer.connections(), since);
+        let client = Connections::of_consumer(proc, consumer, since);
         if self.is_working(proc) {
             // It may be working on other partitions, while it gets nothing from this one.
             let is_starved = !unread.is_advancing && !consumer.awaits_poll(at) && !self.has_long_work(proc);
@@ -211,20 +211,23 @@ impl Diagnosis<'_> {
         }
         let is_paused = self.world.state(proc) == ProcState::Paused;
         let backlog = || self.reading_backlog(unread, proc, consumer);
-        (unread.group.filter(|_| is_paused).and_then(|group| self.kept_by(unread, group, proc)))
-            .or_else(|| self.not_polling(proc, since))
-            .or_else(|| self.held_by_intercept(proc, since))
-            .or_else(|| consumer.awaits_poll(at).then(backlog)?)
-            .or_else(|| self.not_delivered(unread, &client, consumer))
-            .or_else(|| self.rejection(proc, self.error_since(proc, since)?))
-            .or_else(|| self.waits_for_bytes(proc, consumer))
-            .or_else(|| self.slowed(&client, at))
-            .or_else(backlog)
-            .or_else(|| self.no_coordinator_for(proc, unread.group?, since))
-            .or_else(|| self.rebalance(unread.group?, unread.members, since))
-            .or_else(|| self.backing_off(&client, at).filter(|_| unread.backlog.is_none()))
-            .or_else(|| self.long_backoff(&client))
-            .or_else(|| self.long_fetch(proc, consumer))
+        (unread
+            .group
+            .filter(|_| is_paused)
+            .and_then(|group| self.kept_by(unread, group, proc, self.past(proc).member.as_ref()?)))
+        .or_else(|| self.not_polling(proc, since))
+        .or_else(|| self.held_by_intercept(proc, since))
+        .or_else(|| consumer.awaits_poll(at).then(backlog)?)
+        .or_else(|| self.not_delivered(unread, &client, consumer))
+        .or_else(|| self.rejection(proc, self.error_since(proc, since)?))
+        .or_else(|| self.pausing(proc, [client.backoff], || self.past_fault(&client, at)))
+        .or_else(|| self.waits_for_bytes(proc, consumer))
+        .or_else(|| self.slowed(&client, at))
+        .or_else(backlog)
+        .or_else(|| self.no_coordinator_for(proc, unread.group?, since))
+        .or_else(|| self.rebalance(unread.group?, unread.members, since))
+        .or_else(|| self.backing_off(&client, at).filter(|_| unread.backlog.is_none()))
+        .or_else(|| self.long_fetch(proc, consumer))
     }
 
     /// Explains why a partition's next record does not reach the consumer that has the partition.
@@ -246,8 +249,9 @@ impl Diagnosis<'_> {
                     .or_else(|| self.rebalance(group, unread.members, since))
                     .or_else(|| self.no_coordinator_for(client.proc, group, since))
             })
-            .or_else(|| self.unavailable(at))
-            .or_else(|| self.misdirected(client, at, consumer.source_of(at)))
+            .or_else(|| {
+                Chain::later(self.unavailable(at), || self.misdirected(client, at, consumer.source_of(at)))
+            })
             .or_else(|| self.lagging_source(at, consumer.source_of(at)?))
             // A new leader names no offsets until its high watermark has reached the start of its epoch.
             .or_else(|| {

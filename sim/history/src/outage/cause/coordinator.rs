@@ -84,7 +84,7 @@ impl Diagnosis<'_> {
                 .oldest_request
                 .filter(|api| matches!(api, ApiKey::Produce | ApiKey::TxnOffsetCommit))?;
             let (broker, sent) =
-                (self.node_behind(client.proc, connection)?, SimTime(connection.waiting_since?.0));
+                (self.node_behind(client.proc, connection)?, SimTime(connection.timeout?.started.0));
             // The broker has asked the one that was the coordinator when the request arrived.
             let coordinator = match self.last_change(&at).filter(|change| change.at >= sent) {
                 Some(change) => self.node_proc(change.previous)?,

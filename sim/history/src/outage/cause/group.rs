@@ -12,7 +12,7 @@ use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, Unread, before, span};
-use crate::run::{BLOCKS, GroupHistory};
+use crate::run::{BLOCKS, GroupHistory, RECENT};
 
 impl<'a> Diagnosis<'a> {
     pub(super) fn group_history(&self, group: &str) -> Option<&'a GroupHistory> {
@@ -41,9 +41,10 @@ impl<'a> Diagnosis<'a> {
 
     /// Explains why a member's requests to the coordinator of its group do not succeed.
     pub(super) fn no_coordinator_for(&self, proc: ProcId, group: &str, since: SimTime) -> Option<Chain> {
-        self.no_group_coordinator(group).or_else(|| self.held_by_intercept(proc, since)).or_else(|| {
+        let of_group = self.no_group_coordinator(group).or_else(|| self.held_by_intercept(proc, since));
+        Chain::later(of_group, || {
             let consumer = self.world.client(proc)?.consumer()?;
-            let client = Connections::new(proc, consumer.metadata(), consumer.connections(), since);
+            let client = Connections::of_consumer(proc, consumer, since);
             let (name, at) = (self.name(proc), self.coordinator_partition(GROUP_TOPIC, group));
             let Some(connection) = consumer.coordinator_connection() else {
                 let direct = self.coordinator(group).and_then(|(coordinator, node)| {
@@ -55,6 +56,9 @@ impl<'a> Diagnosis<'a> {
                 return Some(
                     Chain::new(CauseKind::CoordinatorUnknown, text).about(name).because(
                         direct
+                            .or_else(|| {
+                                self.pausing(proc, [client.backoff], || self.past_fault(&client, &at))
+                            })
                             .or_else(|| self.uninformed(&client))
                             .or_else(|| self.coordinator_moved(&client, &at))?,
                     ),
@@ -139,17 +143,12 @@ impl<'a> Diagnosis<'a> {
         let (_, view) = self.coordinator(group)?.1.group(group)?;
         let member = view.members.iter().find(|member| member.partitions.contains(&unread.partition))?;
         let Some((proc, is_current)) = self.member_process(&member.member, Some(&member.client_id)) else {
-            let (group, partition) = (self.qualify(group), self.partition_name(&unread.partition));
-            let text = format!(
-                "group {group} keeps {partition} for {} until its session has expired",
-                member.client_id
-            );
-            return Some(
-                Chain::new(CauseKind::MemberSession, text).setting(Setting::named("session.timeout.ms")),
-            );
+            let partition = self.partition_name(&unread.partition);
+            let text = format!("group {} keeps {partition} for {}", self.qualify(group), member.client_id);
+            return self.until_removed(&text, group, &member.member);
         };
         if !is_current || self.not_running(proc).is_some() {
-            return self.kept_by(unread, group, proc);
+            return self.kept_by(unread, group, proc, &member.member);
         }
         let name = self.name(proc);
         let text = format!(
@@ -185,18 +184,33 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Explains a partition that stays with a member which is gone.
-    pub(super) fn kept_by(&self, unread: &Unread<'_>, group: &str, proc: ProcId) -> Option<Chain> {
-        let (name, partition) = (self.name(proc), self.partition_name(&unread.partition));
+    pub(super) fn kept_by(
+        &self,
+        unread: &Unread<'_>,
+        group: &str,
+        proc: ProcId,
+        member: &str,
+    ) -> Option<Chain> {
+        let name = self.name(proc);
+        let partition = self.partition_name(&unread.partition);
+        let text = format!("group {} keeps {partition} for {name}", self.qualify(group));
         let reason = self.not_running(proc).or_else(|| self.abandoned_member(proc, group))?;
-        let text = format!(
-            "group {} keeps {partition} for {name} until its session has expired",
-            self.qualify(group)
-        );
+        Some(self.until_removed(&text, group, member)?.about(name).because(reason))
+    }
+
+    /// Describes something that lasts until the coordinator gives up on a silent member.
+    fn until_removed(&self, text: &str, group: &str, member: &str) -> Option<Chain> {
+        let timers = self.member_timers(group, member)?;
+        let end = if timers.first() == timers.session {
+            "its session has expired"
+        } else {
+            "the rebalance times out"
+        };
         Some(
-            Chain::new(CauseKind::MemberSession, text)
-                .about(name)
-                .setting(self.member_session(proc))
-                .because(reason),
+            self.node_timer(
+                Chain::new(CauseKind::MemberSession, format!("{text} until {end}")),
+                timers.first(),
+            ),
         )
     }
 
@@ -223,13 +237,6 @@ impl<'a> Diagnosis<'a> {
     pub(super) fn uses_consumer_protocol(&self, proc: ProcId) -> bool {
         self.client_value(proc, "group.protocol")
             .is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
-    }
-
-    pub(super) fn member_session(&self, proc: ProcId) -> Setting {
-        match self.uses_consumer_protocol(proc) {
-            true => self.node_setting(None, "group.consumer.session.timeout.ms"),
-            false => self.client_setting(proc, "session.timeout.ms"),
-        }
     }
 
     fn heartbeat_interval(&self, proc: ProcId) -> Setting {
@@ -272,8 +279,8 @@ impl<'a> Diagnosis<'a> {
                             .filter_map(|proc| self.disturbed_since(*proc, coordinator, self.aftermath())),
                     )
                 };
-                let chain =
-                    Chain::new(CauseKind::Rebalance, text).setting(self.member_session(*members.first()?));
+                let chain = Chain::new(CauseKind::Rebalance, text)
+                    .setting(self.client_setting(*members.first()?, "session.timeout.ms"));
                 return Some(chain.perhaps_because(Chain::gravest(reason).or_else(past)));
             }
             RebalanceWait::Write => return self.no_group_coordinator(group),
@@ -288,10 +295,7 @@ impl<'a> Diagnosis<'a> {
         blocked.or_else(|| {
             let member = awaited.first()?;
             let Some((proc, _)) = self.member_process(&member.id, Some(&member.client_id)) else {
-                let text = format!("{}, until its session has expired", waits_for(&member.client_id));
-                return Some(
-                    Chain::new(CauseKind::MemberSession, text).setting(Setting::named("session.timeout.ms")),
-                );
+                return self.until_removed(&format!("{},", waits_for(&member.client_id)), group, &member.id);
             };
             let text = format!("{} and finds out with its next heartbeat", waits_for(self.name(proc)));
             let chain = Chain::new(CauseKind::RebalanceHeartbeat, text).about(self.name(proc));
@@ -337,24 +341,20 @@ impl<'a> Diagnosis<'a> {
     ) -> Option<Chain> {
         let (proc, is_current) = self.member_process(&member.id, Some(&member.client_id))?;
         let name = self.name(proc);
-        let gone =
-            self.not_running(proc).or_else(|| (!is_current).then(|| self.abandoned_member(proc, group))?);
-        if let Some(reason) = gone {
-            let text = format!("{}, until its session has expired", waits_for(name));
-            return Some(
-                Chain::new(CauseKind::MemberSession, text)
-                    .about(name)
-                    .setting(self.member_session(proc))
-                    .because(reason),
-            );
+        let silence = (self.not_running(proc))
+            .or_else(|| (!is_current).then(|| self.abandoned_member(proc, group))?)
+            .or_else(|| self.cut(proc, self.coordinator(group)?.0));
+        if let Some(reason) = silence {
+            let text = format!("{},", waits_for(name));
+            return Some(self.until_removed(&text, group, &member.id)?.about(name).because(reason));
         }
+
         if let Some(reason) = self.not_polling(proc, self.awaited_since(group, since)) {
-            let chain = Chain::new(
-                CauseKind::MemberBusy,
-                format!("{} and does so only when it polls", waits_for(name)),
-            )
-            .about(name);
-            return Some(chain.setting(self.client_setting(proc, "max.poll.interval.ms")).because(reason));
+            let text = format!("{} and does so only when it polls", waits_for(name));
+            let chain = Chain::new(CauseKind::MemberBusy, text).about(name);
+            return Some(
+                self.node_timer(chain, self.member_timers(group, &member.id)?.rebalance).because(reason),
+            );
         }
         let reason =
             self.commit_before_revocation(proc).or_else(|| self.no_coordinator_for(proc, group, since))?;
@@ -430,8 +430,8 @@ impl<'a> Diagnosis<'a> {
         let group = self.world.client(proc).and_then(Process::group);
         let group = group.or(self.past(proc).commit_group.as_deref());
         // A commit that has timed out was sent long before it failed.
-        let timeout = self.client_duration(proc, "request.timeout.ms").unwrap_or(Nanos::from_secs(30));
-        let sent = before(since, timeout);
+        let timeout = self.past(proc).last_timeout.filter(|it| it.deadline + RECENT >= since.mono());
+        let sent = before(timeout.map_or(since, |it| since.min(SimTime(it.started.0))), RECENT);
         let chain = group.and_then(|group| {
             (self.commit_for_deleted_topic(proc))
                 .or_else(|| self.not_joining(proc, group, since))

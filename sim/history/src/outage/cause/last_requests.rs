@@ -50,7 +50,7 @@ impl Diagnosis<'_> {
     }
 
     fn oldest_open_request(&self, proc: ProcId, connections: &[ConnectionView<'_>]) -> Option<String> {
-        let waiting = connections.iter().filter_map(|it| Some((it.waiting_since?, it)));
+        let waiting = connections.iter().filter_map(|it| Some((it.timeout?.started, it)));
         let (since, connection) = waiting.min_by_key(|(since, _)| *since)?;
         let what =
             connection.oldest_request.map_or("attempt to connect".to_owned(), |api| format!("{api} request"));

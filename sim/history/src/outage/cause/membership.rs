@@ -2,19 +2,21 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use client::workload::PoisonEffect;
-use reports::{CauseKind, Setting};
+use reports::{CauseKind, Setting, VerbKind};
 use scenario::ClientKind;
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, before, span};
-use crate::run::MemberChange;
+use crate::run::{MemberChange, RECENT, StepRecord};
 
 /// The time for which a group may keep a member of a process that has ended: a rebalance, and then a session.
 const LONGEST_SESSION: Nanos = Nanos::from_secs(345);
 /// The time for which a change of a group can be the reason for what its members see.
 const REBALANCE_TIME: Nanos = Nanos::from_secs(10);
+/// The time that a `remove_member` step can take to reach the coordinator.
+const REMOVAL_TIME: Nanos = Nanos::from_secs(5);
 
 impl Diagnosis<'_> {
     /// Returns the process behind a member, and whether the member belongs to its present incarnation.
@@ -137,34 +139,28 @@ impl Diagnosis<'_> {
     pub(super) fn departure(&self, change: Option<&MemberChange>, group: &str) -> Option<Chain> {
         let change = change?;
         let (proc, _) = self.member_process(&change.member, change.client_id.as_deref())?;
-        let name = self.name(proc);
-        let session = self.client_duration(proc, "session.timeout.ms").unwrap_or(Nanos::from_secs(45));
-        let since = before(change.at, session);
-        let is_closing =
-            self.world.client(proc).and_then(client::Process::consumer).is_some_and(|it| it.is_closing());
-        let removal = || {
-            let mut steps = self.history.steps.iter();
-            self.step_if(steps.rposition(|step| {
-                step.verb == reports::VerbKind::RemoveMember
-                    && (step.at..=step.at + Nanos::from_secs(5)).contains(&change.at)
-                    && change.reason.as_deref() != Some(broker_core::event::SESSION_EXPIRED)
-            }))
+        let membership = change.joined..=change.at;
+        let expiry = self.history.member_expiry(&change.member, membership.clone());
+        let fault = self.history.behind_departure(&change.member, proc, membership);
+
+        let is_removal = |step: &StepRecord| {
+            step.verb == VerbKind::RemoveMember && (step.at..=step.at + REMOVAL_TIME).contains(&change.at)
         };
-        let reason = (removal())
-            .or_else(|| self.interrupted_since(proc, since))
+        let removal = self.history.steps.iter().rposition(is_removal).filter(|_| expiry.is_none());
+        let reason = (self.step_if(removal))
+            .or_else(|| fault.map(|it| self.interruption(it.proc, it)).filter(Chain::is_explained))
             .or_else(|| self.exceeded_poll_interval(proc, change.at))
-            .or_else(|| self.intercepted(proc, since))
-            .or_else(|| self.asked_to_stop(proc).filter(|_| is_closing))
+            .or_else(|| self.asked_to_stop(proc).filter(|_| self.client_of(proc).is_none()))
             .or_else(|| self.blocked_since(proc, before(change.at, REBALANCE_TIME)))
             .or_else(|| {
-                let (coordinator, _) = self.coordinator(group)?;
-                self.unreachable(proc, coordinator)
-                    .or_else(|| self.disturbed_since(proc, coordinator, since))
-                    .or_else(|| {
-                        self.coordinator_change(&self.coordinator_partition(GROUP_TOPIC, group), since)
-                    })
-                    .or_else(|| self.slow_network(proc, coordinator))
+                // A new coordinator starts each session anew, and the member may not have found it in time.
+                let since = before(*expiry?.silence().start(), RECENT);
+                (self.coordinator_change(&self.coordinator_partition(GROUP_TOPIC, group), since))
+                    .or_else(|| self.intercepted(proc, since))
+                    .or_else(|| self.slow_network(proc, self.coordinator(group)?.0))
             })?;
+
+        let name = self.name(proc);
         let text = format!("{name} is out of the group: {}", change.reason.as_deref().unwrap_or_default());
         Some(Chain::new(CauseKind::MemberLeft, text).about(name).because(reason))
     }

@@ -5,7 +5,10 @@
 //! A chain ends at the step that is recorded for its last condition, or at a setting that is enough to cause it. If there
 //! is neither, it ends with a link that says so. The step is only a suspect, which `search` then proves or replaces.
 //!
-//! A condition that holds a client up for a known time, such as a poll, a timer or a delayed request, is a link only if it
+//! Nodes and clients report their timeouts and backoffs, so no function guesses which one runs. If a client needs two
+//! timers to expire, [the later one](Chain::later) is the cause.
+//!
+//! Any other condition that holds a client up for a known time, such as a poll or a delayed request, is a link only if it
 //! [accounts for](Diagnosis::accounts_for) most of the wait. Otherwise the next function is asked.
 
 mod awaited;
@@ -25,6 +28,7 @@ mod partition;
 mod producer;
 mod quorum;
 mod resources;
+mod timers;
 mod topic;
 mod transaction;
 

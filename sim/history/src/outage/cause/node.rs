@@ -3,7 +3,6 @@
 use broker_core::node::{Node, NodeState};
 use reports::{CauseKind, Setting};
 use wire::ErrorCode;
-use wire::sans_io::Nanos;
 use world::{FaultKind, ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
@@ -202,13 +201,11 @@ impl Diagnosis<'_> {
 
     /// Explains why a broker that reaches the controller now has missed a session.
     fn missed_heartbeats(&self, proc: ProcId) -> Option<Chain> {
-        let config = self.world.node(proc)?.config();
-        let (session, interval) = (config.controller.session_timeout, config.lifecycle.heartbeat_interval);
-        // Attempts to connect again back off for longer than a short session lasts.
-        let since = self.ago(Nanos(session.0 + interval.0)).min(self.aftermath());
-        self.disturbed_controller_link(proc, since).or_else(|| {
+        let fault = self.history.behind_fencing(proc, self.now).map(|it| self.interruption(it.proc, it));
+        fault.or_else(|| self.stale_metadata(proc)).or_else(|| {
+            let config = self.world.node(proc)?.config();
             let text = "its heartbeats are further apart than its session lasts".to_owned();
-            (interval >= session)
+            (config.lifecycle.heartbeat_interval >= config.controller.session_timeout)
                 .then(|| Chain::new(CauseKind::ShortSession, text).setting(self.session_timeout()))
         })
     }

@@ -2,7 +2,7 @@
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
-use broker_core::replica::isr::{Follower, PendingIsr};
+use broker_core::replica::isr::Follower;
 use broker_core::replica::{ReplicaRole, ReplicaView};
 use client::TopicPartition;
 use reports::{CauseKind, Setting};
@@ -106,8 +106,15 @@ impl<'a> Diagnosis<'a> {
         if state.replicas.len() == 1 {
             return self.only_replica(at, name).because(reason);
         }
+        let mut successors = state.isr.iter().chain(&state.elr).filter(|id| **id != state.leader);
+        if successors.all(|id| self.not_eligible(*id).is_some()) {
+            let text = format!("{partition} has no running replica in sync that could replace {name}");
+            return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(reason);
+        }
+
         let text = format!("{partition} gets a new leader only when the session of {name} has expired");
-        Chain::new(CauseKind::LeaderSession, text).about(name).setting(self.session_timeout()).because(reason)
+        let chain = Chain::new(CauseKind::LeaderSession, text).about(name);
+        self.node_timer(chain, self.expiring_session(leader)).because(reason)
     }
 
     fn only_replica(&self, at: &TopicPartition, broker: &str) -> Chain {
@@ -246,31 +253,23 @@ impl<'a> Diagnosis<'a> {
         };
         let name = self.node_name(follower.id);
         let waits = format!("the high watermark of {} waits for {name}", self.partition_name(at));
-        let is_proposed = matches!(replica.isr_state?.pending, Some(PendingIsr::Shrink(_)));
-        let is_gone = self.node_proc(follower.id).is_some_and(|proc| self.not_serving(proc).is_some());
-        if let Some(controller) = self.no_controller_for(leader).filter(|_| is_proposed || is_gone) {
+        if let Some(controller) = self.no_controller_for(leader) {
             let state = reason.map_or(String::new(), |reason| format!(", although {}", reason.brief()));
             let text = format!("{waits}, which only the controller can remove from the ISR{state}");
             return Some(Chain::new(CauseKind::IsrChange, text).about(&name).because(controller));
         }
-        let lag = self.node_setting(Some(leader), "replica.lag.time.max.ms");
-        let (kind, text, setting) = match (replica.isr.contains(&follower.id), is_gone) {
-            (true, true) => (
-                CauseKind::FollowerSession,
-                "stays in the ISR until its session has expired",
-                self.session_timeout(),
-            ),
-            (true, false) => {
-                (CauseKind::FollowerLag, "stays in the ISR until it has lagged for too long", lag)
-            }
-            (false, _) => (CauseKind::FollowerLag, "is out of the ISR, but still counts as caught up", lag),
+
+        // Whichever timer expires first removes it.
+        let lag = follower.lag_timer(self.world.node(leader)?.config().replica.lag_time_max);
+        let session = self.expiring_session(self.node_proc(follower.id)?);
+        let timer = [session, lag].into_iter().flatten().min_by_key(|timer| timer.deadline);
+        let (kind, text) = match (replica.isr.contains(&follower.id), timer == lag) {
+            (true, false) => (CauseKind::FollowerSession, "stays in the ISR until its session has expired"),
+            (true, true) => (CauseKind::FollowerLag, "stays in the ISR until it has lagged for too long"),
+            (false, _) => (CauseKind::FollowerLag, "is out of the ISR, but still counts as caught up"),
         };
-        Some(
-            Chain::new(kind, format!("{waits}, which {text}"))
-                .about(&name)
-                .setting(setting)
-                .because_of(reason),
-        )
+        let chain = Chain::new(kind, format!("{waits}, which {text}")).about(&name);
+        Some(self.node_timer(chain, timer).because_of(reason))
     }
 
     /// Explains a follower that cannot fetch at all.

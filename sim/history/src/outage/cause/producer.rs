@@ -2,7 +2,7 @@
 
 use client::TopicPartition;
 use client::config::Acks;
-use client::producer::Producer;
+use client::producer::{BatchWait, Producer};
 use reports::{CauseKind, Setting};
 use scenario::ClientKind;
 use wire::ErrorCode;
@@ -84,7 +84,7 @@ impl Diagnosis<'_> {
         since: SimTime,
         partition: Option<&TopicPartition>,
     ) -> Option<Chain> {
-        let client = Connections::new(proc, producer.metadata(), producer.connections(), since);
+        let client = Connections::of_producer(proc, producer, since);
         if let Some(chain) = self.throttled(&client) {
             return Some(chain);
         }
@@ -92,12 +92,9 @@ impl Diagnosis<'_> {
         if self.partition_state(at).is_none() {
             return self.isolated(&client).or_else(|| self.unavailable(at));
         }
-        let metadata = producer.metadata();
-        let target = metadata.topic_by_name(&at.topic).and_then(|topic| metadata.leader(topic, at.partition));
         let is_acks_all = producer.config().acks == Acks::All;
-        (if is_acks_all { self.not_committing(at) } else { self.unavailable(at) })
-            .or_else(|| self.misdirected(&client, at, target))
-            .or_else(|| self.sent_to_former_leader(&client, at))
+        let of_partition = if is_acks_all { self.not_committing(at) } else { self.unavailable(at) };
+        Chain::later(of_partition, || self.batch_wait(&client, producer, at))
             .or_else(|| {
                 self.no_transaction_coordinator(&client, producer.config().transactional_id.as_deref()?)
             })
@@ -107,22 +104,32 @@ impl Diagnosis<'_> {
             .or_else(|| self.slowed(&client, at))
             .or_else(|| is_acks_all.then(|| self.slow_followers(at)).flatten())
             .or_else(|| self.backing_off(&client, at))
-            .or_else(|| self.long_backoff(&client))
             .or_else(|| self.short_timeout(&client))
     }
 
-    /// Explains a producer that knows the new leader, but retries a batch only when its request to the old one has failed.
-    fn sent_to_former_leader(&self, client: &Connections<'_>, at: &TopicPartition) -> Option<Chain> {
-        let state = self.partition_state(at)?;
-        let is_replica = |node: i32| node != state.leader && state.replicas.contains(&node);
-        let sent = client
-            .all
-            .iter()
-            .filter(|it| it.oldest_request == Some(wire::ApiKey::Produce) && is_replica(it.node));
-        Chain::gravest(sent.filter_map(|connection| {
-            self.waiting_on(client, connection)
-                .or_else(|| self.former_leader(at, self.node_proc(connection.node)?, "leader"))
-        }))
+    /// Explains the oldest batch of a partition by what its producer waits for.
+    fn batch_wait(
+        &self,
+        client: &Connections<'_>,
+        producer: &Producer,
+        at: &TopicPartition,
+    ) -> Option<Chain> {
+        let metadata = producer.metadata();
+        let target = metadata.topic_by_name(&at.topic).and_then(|topic| metadata.leader(topic, at.partition));
+        let backoff = match producer.batch_wait(at) {
+            // Even a producer that knows the new leader retries only when its request to the old one has failed.
+            Some(BatchWait::Response(broker)) => {
+                let connection = client.to(broker)?;
+                return self.waiting_on(client, connection).or_else(|| {
+                    let reason = self.former_leader(at, self.node_proc(broker)?, "leader")?;
+                    Some(self.connection_wait(client.proc, connection)?.because(reason))
+                });
+            }
+            Some(BatchWait::Backoff(timer)) => Some(timer),
+            None => None,
+        };
+        let pause = self.pausing(client.proc, [backoff, client.backoff], || self.past_fault(client, at));
+        Chain::later(pause, || self.misdirected(client, at, target))
     }
 
     /// Explains a `send` that blocks because the producer does not know the partitions of its topic.
@@ -177,18 +184,13 @@ impl Diagnosis<'_> {
         Some(Chain::new(CauseKind::SlowReplication, text).because(reason))
     }
 
-    /// Explains a producer that gives up on requests or batches that are merely slow.
+    /// Explains a producer that gives up on requests that are merely slow.
     fn short_timeout(&self, client: &Connections<'_>) -> Option<Chain> {
+        let timer = self.past(client.proc).last_timeout.filter(|it| it.deadline >= client.since.mono())?;
         let name = self.name(client.proc);
-        let is_short = |setting: &&str| {
-            self.client_duration(client.proc, setting).is_some_and(|it| it < Nanos::from_secs(1))
-        };
-        let setting =
-            ["request.timeout.ms", "delivery.timeout.ms", "max.block.ms"].into_iter().find(is_short)?;
         let chain =
-            Chain::new(CauseKind::ShortTimeout, format!("{name} gives up before the broker has responded"))
-                .about(name);
-        Some(chain.setting(self.client_setting(client.proc, setting)))
+            Chain::new(CauseKind::ShortTimeout, format!("{name} gives up before the broker has responded"));
+        Some(self.client_timer(chain.about(name), client.proc, timer))
     }
 
     /// Explains a retriable error with which a healthy leader keeps refusing batches.

@@ -3,13 +3,9 @@
 use broker_core::raft::{Raft, ReplicaKey};
 use checkers::Checker;
 use reports::CauseKind;
-use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
-
-/// The time after a fault in which the quorum's timeouts and elections can still be its consequence.
-const ELECTION_TIME: Nanos = Nanos::from_secs(20);
 
 impl Diagnosis<'_> {
     pub(super) fn controllers(&self) -> impl Iterator<Item = ProcId> + Clone {
@@ -84,7 +80,9 @@ impl Diagnosis<'_> {
 
     /// Explains a quorum that has a majority but no leader.
     fn election(&self, missing: Vec<Chain>) -> Chain {
-        let since = self.ago(ELECTION_TIME);
+        let cluster = self.scenario.cluster.id;
+        let activated = self.history.failovers.get(&cluster).copied().flatten().unwrap_or(SimTime::ZERO);
+        let since = *self.history.before_election(cluster, activated..=self.now).start();
         let pairs = || self.controllers().flat_map(|a| self.controllers().map(move |b| (a, b)));
         let past = pairs().filter_map(|(a, b)| self.disturbed_since(a, b, since));
         let slow = || pairs().find_map(|(a, b)| self.slow_disk(a).or_else(|| self.slow_network(a, b)));

@@ -112,7 +112,7 @@ impl<'a> Diagnosis<'a> {
         }
         let (name, producer) = (self.name(proc), process.producer());
         let id = producer.config().transactional_id.as_deref()?;
-        let client = Connections::new(proc, producer.metadata(), producer.connections(), since);
+        let client = Connections::of_producer(proc, producer, since);
         let has_failed = self.past(proc).failed_batch.as_ref().is_some_and(|failed| failed.at >= since);
         let batch = producer.oldest_batch().map(|(created, at)| (SimTime(created.0), Some(at)));
         let batch = batch
@@ -146,7 +146,7 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| self.uninformed(&client))
             .or_else(|| self.aborts_everything(proc))
             .or_else(|| self.transaction_pace(proc))
-            .or_else(|| self.long_backoff(&client))?;
+            .or_else(|| self.pausing(proc, [client.backoff], || None))?;
         Some(
             Chain::new(CauseKind::TransactionCall, format!("{name} waits in {call}"))
                 .about(name)

@@ -18,6 +18,7 @@ use wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssig
 use wire::messages::sync_group_response::SyncGroupResponse;
 use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::SortedSet;
+use wire::timer::{Timer, TimerSetting};
 use wire::{ApiKey, DecodeError};
 
 use super::super::{Call, Consumer};
@@ -113,6 +114,7 @@ impl Consumer {
         classic.join_at = now + backoff;
         let at = classic.join_at;
         self.group_mut().wake_at(at);
+        self.last_backoff = Some(Timer::starting(now, backoff, TimerSetting::RetryBackoff));
         false
     }
 
@@ -214,11 +216,10 @@ impl Consumer {
             protocols,
             reason: (version >= 8).then_some(reason.into()),
         };
-        let timeout = self
-            .net
-            .request_timeout()
-            .max(Nanos(config.max_poll_interval.0.saturating_add(JOIN_TIMEOUT_LAPSE.0)));
-        let options = SendOptions { version, timeout: Some(timeout), expects_response: true };
+        let rebalance = Nanos(config.max_poll_interval.0.saturating_add(JOIN_TIMEOUT_LAPSE.0));
+        let timeout =
+            (rebalance > self.net.request_timeout()).then_some((rebalance, TimerSetting::MaxPollInterval));
+        let options = SendOptions { version, timeout, expects_response: true };
         self.net.send(now, node, &request, options, Call::Join(generation.clone()), out);
     }
 
