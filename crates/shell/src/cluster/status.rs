@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use reports::condense::{self, MAX_PARTITIONS};
-use reports::{EntryKind, TimelineEntry, Tone, VerbKind};
+use reports::{CausingStep, EntryKind, TimelineEntry, Tone};
 use sim::runner::environment::view::SimView;
 use sim::runner::steps::evaluate::View;
 use wire::sorted::SortedSet;
@@ -146,15 +146,13 @@ fn is_change(entry: &TimelineEntry) -> bool {
     matches!(entry.kind, EntryKind::Partition { changes_leader_or_isr: true, .. })
 }
 
-/// True if the entry is a step that can change a leader or an ISR.
-fn is_cause(entry: &TimelineEntry) -> bool {
-    use VerbKind::{Command, Cut, Heal, Kill, Pause, Resume, Start, Stop};
-    match entry.kind {
-        EntryKind::Step(Kill | Stop | Start | Pause | Resume | Cut | Heal) => true,
-        // The text is the user's command line. kcat only reads and writes records.
-        EntryKind::Step(Command) => entry.text.starts_with("kafka-"),
-        _ => false,
-    }
+/// Returns the index of the step behind the last change, among the `earlier` entries of the timeline.
+fn causing_step(lab: &Lab, earlier: &[TimelineEntry]) -> Option<usize> {
+    let observer = &lab.view()?.runner.observer;
+    let cause = observer.outages.history.behind_last_change()?;
+    let at_seconds = cause.step?.at_seconds - observer.origin.0 as f64 / 1e9;
+    let is_then = |entry: &TimelineEntry| (entry.at_seconds - at_seconds).abs() < CausingStep::ROUNDING;
+    earlier.iter().rposition(|entry| is_then(entry) && entry.text == cause.text)
 }
 
 /// Renders the output of `why`: the last change of the cluster, and the outages of clients that are open or ended last.
@@ -174,12 +172,12 @@ fn last_change(lab: &Lab) -> String {
         return "no leader or ISR has changed yet\n".to_owned();
     };
     let at = all[last].at_seconds;
-    // Simultaneous changes share a cause, so the explanation starts at the step before the first of them.
+    // Simultaneous changes share a cause, which precedes the first of them.
     let first = all[..=last]
         .iter()
         .position(|entry| is_change(entry) && entry.at_seconds >= at - 0.001)
         .unwrap_or(last);
-    let start = all[..first].iter().rposition(is_cause).unwrap_or(first);
+    let start = causing_step(lab, &all[..first]).unwrap_or(first);
     // The controller logs the fencing after the partition changes that result from it.
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
     let mut printed = SortedSet::new();
@@ -189,13 +187,13 @@ fn last_change(lab: &Lab) -> String {
     if omitted > 0 {
         let _ = writeln!(text, "the last {SHOWN_CHANGES} of {changes} changes of leaders and ISRs:");
     }
-    for entry in &all[start..=last] {
+    for (index, entry) in all[start..=last].iter().enumerate() {
         if omitted > 0 && is_change(entry) {
             omitted -= 1;
             continue;
         }
         let is_step = entry.tone == Tone::Step;
-        let is_relevant = is_cause(entry)
+        let is_relevant = index == 0
             || is_change(entry)
             || matches!(entry.kind, EntryKind::Node(_) | EntryKind::Partition { cause: Some(_), .. });
         if !is_relevant || !printed.insert((entry.at_seconds.to_bits(), entry.text.clone())) {

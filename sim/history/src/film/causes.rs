@@ -123,11 +123,8 @@ impl<'a> Linker<'a> {
         own.map(|distance| first + distance).or(step)
     }
 
-    /// Returns the step that has removed the last obstacle between two processes during a wait.
     fn repair(&self, from: ProcId, to: ProcId, wait: Period) -> Option<usize> {
-        let ended = self.history.faults_on_path(from, to, &[]);
-        let ended = ended.filter(|it| it.is_harmful() && it.until.is_some_and(|at| wait.contains(&at)));
-        self.step(ended.max_by_key(|it| it.until)?.ended_by)
+        self.step(self.history.repair(from, to, wait))
     }
 
     fn cause_of(&self, index: usize) -> Option<usize> {
@@ -200,17 +197,13 @@ impl<'a> Linker<'a> {
             "exited" => self.fact_of(
                 faults.rfind(|it| it.how == How::Stopped && it.from <= at && it.overlaps(&(at..=at)))?,
             ),
-            "halted" | "open_failed" => self.broken_disk(proc, at),
+            "halted" | "open_failed" => self.fact_of(self.history.broken_disk(proc, at)?),
             "started" | "resumed" => self.step(faults.rfind(|it| it.until == Some(at))?.ended_by),
             _ => faults
                 .filter(|it| it.from == at)
                 .filter_map(step)
                 .rfind(|it| Some(*it) <= self.last(Key::Step)),
         }
-    }
-
-    fn broken_disk(&self, proc: ProcId, at: SimTime) -> Option<usize> {
-        self.fact_of(self.history.faults_of(proc).rfind(|it| it.breaks_disk() && it.overlaps(&(at..=at)))?)
     }
 
     fn partition_cause(&self, index: usize) -> Option<usize> {
@@ -246,7 +239,7 @@ impl<'a> Linker<'a> {
                 let unfenced = self.last(Key::Broker(added?)).filter(|it| facts[*it].at > left);
                 unfenced.max(self.repair(self.node(added?)?, self.node(leader)?, left..=at))
             }
-            Reason::LogDirFailure => self.broken_disk(self.node(broker?)?, at),
+            Reason::LogDirFailure => self.fact_of(self.history.broken_disk(self.node(broker?)?, at)?),
             Reason::UncleanElection => of_broker().or_else(election).or(self.last(Key::Partition(partition))),
             Reason::PreferredElection => election(),
             Reason::Reassignment => command("kafka-reassign-partitions"),

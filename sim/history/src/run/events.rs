@@ -13,6 +13,7 @@ use wire::{ApiKey, ErrorCode};
 use world::intercept::{Action, Api, Receiver};
 use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
+use super::changes::Change;
 use super::{
     BLOCKS, CommittedTransaction, EVENTFUL, ErrorSeen, FailedBatch, Failure, Fault, GroupHistory,
     HARMFUL_DELAY, Hit, How, MAX_DENIALS, MemberChange, RECENT, RunHistory, StepId, StepRecord, Work,
@@ -126,6 +127,13 @@ impl RunHistory {
     }
 
     fn on_node_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, event: &Event) {
+        if let Event::PartitionChanged { partition, before: Some(before), after, reason } = event
+            && !matches!(&*partition.topic, GROUP_TOPIC | TRANSACTION_TOPIC)
+            && let Some(change) = Change::between(at, proc, before, after, *reason)
+        {
+            self.last_partition_change = Some(change);
+        }
+
         match event {
             Event::TimerExpired { peer, timer } => self.expiries.add(at, proc, peer, *timer),
             Event::LogDirOffline { dir, reason } => {

@@ -4,10 +4,9 @@ use broker_core::event::{ChangeReason, Event};
 use checkers::program::Acknowledgement;
 use scenario::ClusterId;
 use wire::ApiKey;
-use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::{Fault, Period, RunHistory, StepId};
+use super::{Fault, Period, RunHistory};
 
 /// The leaders of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -132,13 +131,6 @@ impl RunHistory {
         let (leader, controller) =
             (self.node(cluster, election.previous)?, self.node(cluster, election.controller)?);
         self.behind_silence(leader, controller, election.at).filter(|_| is_forced)
-    }
-
-    /// Returns the command that has asked for an election of a partition's leader at `at`.
-    pub(crate) fn election_command(&self, at: SimTime) -> Option<StepId> {
-        /// The time that the tool can take to start and to reach the controller.
-        const TOOL_TIME: Nanos = Nanos::from_secs(10);
-        self.command(at, "kafka-leader-election", &[]).filter(|step| self.steps[*step].at + TOOL_TIME >= at)
     }
 
     /// Returns the fault that has kept a leader's response from a producer.

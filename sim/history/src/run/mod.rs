@@ -2,6 +2,7 @@
 //! and `ctl check` all take their causes from it. It needs no world, and its size does not depend on the traffic.
 
 mod chain;
+mod changes;
 mod events;
 mod expiries;
 mod faults;
@@ -49,6 +50,7 @@ pub struct RunHistory {
     processes: Vec<ProcessHistory>,
     nobody: ProcessHistory,
     expiries: Expiries,
+    last_partition_change: Option<changes::Change>,
     links: Vec<(SimTime, Option<StepId>, LinkChange)>,
     pub(crate) groups: SortedMap<ClusterId, SortedMap<Arc<str>, GroupHistory>>,
     /// The transactional id of each producer id.
