@@ -44,7 +44,8 @@ fn the_first_lab_report_fits_80_columns() {
         "ISR 2,3 -> 1,2,3",
         "No checker found a violation.",
         "Outage: shop was stalled for 9.",
-        "Tried with this seed: with stop instead of kill",
+        "Tried with this seed: with broker.session.timeout.ms=4000, ",
+        "Also tried: with stop instead of kill",
     ] {
         assert!(page.contains(printed), "{printed} is not in\n{page}");
     }

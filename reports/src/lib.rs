@@ -288,8 +288,10 @@ pub struct RemedyReport {
     pub text: String,
     /// The changed settings, such as `topic purchases: flush.messages=1`.
     pub settings: Vec<String>,
-    /// Whether the violation disappears when the same seed runs with these settings; `None` if that was not
-    /// tried.
+    /// What the change costs or endangers, as a clause without a capital or a full stop.
+    pub risk: Option<String>,
+    /// Whether the violation disappears, or the outage is much shorter, when the same seed runs with these settings;
+    /// `None` if that was not tried.
     pub helps: Option<bool>,
 }
 

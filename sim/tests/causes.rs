@@ -270,7 +270,7 @@ fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
         regex::Regex::new(r"\sin\s+step\s").unwrap().replace_all(&terminal, " ").into_owned(),
         json!([json["outages"], json["violations"]]).to_string(),
         // A proof also lists the steps that it has tried in vain. The JSON has those that it blames.
-        format!("{:?}", Vec::from_iter(report.outages.iter().map(|it| (&it.phases, &it.remedy)))),
+        format!("{:?}", Vec::from_iter(report.outages.iter().map(|it| (&it.phases, &it.tried)))),
     ];
     let mut blame: Vec<String> =
         texts.iter().filter_map(|it| Some(pattern.find(it)?.as_str().to_owned())).collect();

@@ -33,7 +33,7 @@ fn a_group_that_starts_late_skips_the_earlier_records() {
     let steps = json!([{ "start": "shop" }, { "wait": "5s" }, { "start": "billing" }, { "wait": "5s" }]);
     let [found] = &resets(json!({ "start": "later" }), steps)[..] else { panic!("expected one reset") };
     assert_eq!((found.failed, kinds(found)), (40, vec!["first_position", "late_reader", "step"]));
-    assert!(found.remedy.as_ref().unwrap().text.contains("auto.offset.reset=earliest"));
+    assert!(found.remedy().unwrap().text.contains("auto.offset.reset=earliest"));
 
     assert_eq!(resets(json!({}), json!([{ "start": "shop" }, { "wait": "5s" }])), []);
 }
@@ -56,5 +56,5 @@ fn records_with_old_timestamps_are_deleted_before_they_are_read() {
     let found = resets(json!({ "start": "later", "config": { "auto.offset.reset": "earliest" } }), steps);
     let expected = vec!["first_position", "retention", "old_timestamps", "wrong_clock", "step"];
     assert_eq!((found[0].failed, kinds(&found[0])), (40, expected));
-    assert!(found[0].remedy.as_ref().unwrap().text.contains("LogAppendTime"));
+    assert!(found[0].remedy().unwrap().text.contains("LogAppendTime"));
 }

@@ -75,15 +75,15 @@ fn remedies(changes: Value) -> Vec<String> {
     search::RemedyTrials::Unlimited
         .run(&scenario, &options, &mut report, reports::outage::MAX_SHOWN)
         .unwrap();
-    report.outages.into_iter().filter_map(|outage| Some(outage.remedy?.text)).collect()
+    report.outages.into_iter().filter_map(|outage| Some(outage.remedy()?.text.clone())).collect()
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_remedy_names_a_value_that_holds_on_apache_kafka() {
-    // Kafka's default for the first is the cause. Only a scenario's default adapts to the two brokers.
+    // Fewer replicas would end the first outage too, at the cost of durability.
     let cases = [
-        (json!({ "offsets.topic.replication.factor": 3 }), json!({}), "offsets.topic.replication.factor=2,"),
+        (json!({ "offsets.topic.replication.factor": 3 }), json!({}), "with 3 brokers,"),
         (
             json!({}),
             json!({ "fetch.min.bytes": 1 << 20, "fetch.max.wait.ms": 15_000 }),
@@ -121,10 +121,7 @@ fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() 
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");
     assert!((found.messages as f64 - 5.0 * slowest).abs() <= 2.0 && found.failed == 0, "{found:?}");
-    assert!(
-        found.remedy.as_ref().unwrap().text.starts_with("with stop instead of kill in step 1"),
-        "{found:?}"
-    );
+    assert!(found.tried[1].text.starts_with("with stop instead of kill in step 1"), "{found:?}");
     assert_eq!(reports::json::document(&report)["outages"][0]["causes"][2]["step"]["index"], 1);
 }
 

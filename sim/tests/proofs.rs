@@ -339,7 +339,7 @@ fn a_reset_that_only_moves_is_neither_gone_nor_remedied() {
     let without_stop = reset(run(&load(scenario(&steps[1..]))).report);
     assert!(with_stop.from_seconds > without_stop.to_seconds + 10.0);
     assert_eq!(faults(&with_stop.proof), ["kill c.1"]);
-    assert!(with_stop.remedy.is_none_or(|remedy| !remedy.text.contains("without step 3")));
+    assert!(with_stop.tried.iter().all(|change| !change.text.contains("step 3")));
 }
 
 #[test]
@@ -349,7 +349,7 @@ fn a_remedy_inside_a_repeat_is_said_to_change_every_round() {
     let steps = json!([{ "wait": "1s" }, { "repeat": { "times": 2, "steps": steps } }]);
     let report = investigated_with(Effort::Remedies, json!({ "steps": steps }));
 
-    let text = &report.outages.iter().find_map(|outage| outage.remedy.as_ref()).unwrap().text;
+    let text = &report.outages.iter().find_map(|outage| outage.tried.last()).unwrap().text;
     assert!(text.starts_with("with stop instead of kill in step 1.0 in every round, "), "{text}");
 }
 

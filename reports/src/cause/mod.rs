@@ -19,6 +19,8 @@ pub struct Cause {
     pub step: Option<CausingStep>,
     /// The setting that decides it.
     pub setting: Option<Setting>,
+    /// True if the same seed has run with another value of `setting`, and the outage was as long.
+    pub is_setting_refuted: bool,
     /// True for a step that is in a [`Proof`](crate::Proof). Any other step is only a likely cause.
     pub is_proved: bool,
 }

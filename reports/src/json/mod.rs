@@ -145,7 +145,19 @@ struct KeyEvent<'a> {
 struct Remedy<'a> {
     text: &'a str,
     settings: &'a [String],
+    risk: Option<&'a str>,
     helps: Option<bool>,
+}
+
+impl<'a> Remedy<'a> {
+    fn of(remedy: &'a crate::RemedyReport) -> Remedy<'a> {
+        Remedy {
+            text: &remedy.text,
+            settings: &remedy.settings,
+            risk: remedy.risk.as_deref(),
+            helps: remedy.helps,
+        }
+    }
 }
 
 /// See [`ClientReport`].
@@ -377,7 +389,7 @@ fn violation(violation: &ViolationReport) -> Violation<'_> {
         proof: proof::proof(violation.proof.as_ref()),
         count: violation.count,
         events,
-        remedy: remedy.map(|r| Remedy { text: &r.text, settings: &r.settings, helps: r.helps }),
+        remedy: remedy.map(Remedy::of),
     }
 }
 

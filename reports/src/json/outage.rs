@@ -29,6 +29,7 @@ pub struct Outage<'a> {
     /// Those besides the one that `causes` belongs to.
     other_phases: Vec<Phase<'a>>,
     remedy: Option<Remedy<'a>>,
+    tried: Vec<Remedy<'a>>,
 }
 
 #[derive(Serialize)]
@@ -50,6 +51,8 @@ pub(super) struct Cause<'a> {
     setting: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     step: Option<Step<'a>>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    setting_refuted: bool,
 }
 
 #[derive(Serialize)]
@@ -103,11 +106,8 @@ fn one(outage: &OutageReport) -> Outage<'_> {
         proof: proof(outage.proof.as_ref()),
         causes: outage.causes().iter().map(cause).collect(),
         other_phases: outage.phases.iter().filter(is_other).map(phase).collect(),
-        remedy: outage.remedy.as_ref().map(|it| Remedy {
-            text: &it.text,
-            settings: &it.settings,
-            helps: it.helps,
-        }),
+        remedy: outage.remedy().map(Remedy::of),
+        tried: outage.tried.iter().map(Remedy::of).collect(),
     }
 }
 
@@ -128,6 +128,7 @@ pub(super) fn cause(cause: &crate::Cause) -> Cause<'_> {
         text: &cause.text,
         about: cause.actor.as_deref(),
         setting: cause.setting.as_ref().map(ToString::to_string),
+        setting_refuted: cause.is_setting_refuted,
         step: step.map(|step| Step {
             index: step.index,
             label: &step.label,

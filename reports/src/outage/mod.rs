@@ -46,13 +46,19 @@ pub struct OutageReport {
     /// The different things that the client waited for, in the order in which they first appeared.
     pub phases: Vec<OutagePhase>,
     pub proof: Option<Proof>,
-    /// A change with which the same seed was run again, and the outage was much shorter.
-    pub remedy: Option<RemedyReport>,
+    /// The changes with which the same seed was run again: those of the settings that the causes name, whatever their
+    /// result, and then another one that has helped.
+    pub tried: Vec<RemedyReport>,
 }
 
 impl OutageReport {
     pub fn seconds(&self) -> f64 {
         self.to_seconds - self.from_seconds
+    }
+
+    /// Returns the first change that has helped.
+    pub fn remedy(&self) -> Option<&RemedyReport> {
+        self.tried.iter().find(|change| change.helps == Some(true))
     }
 
     /// The number of `partitions` that are kept.

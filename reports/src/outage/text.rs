@@ -128,6 +128,9 @@ fn messages(count: u64) -> String {
 pub fn describe(cause: &Cause) -> String {
     match (&cause.step, &cause.setting) {
         (Some(step), _) => format!("{} at {:.1} s: {}", step.label, step.at_seconds, cause.text),
+        (None, Some(setting)) if cause.is_setting_refuted => {
+            format!("{} (but changing {} did not shorten the outage)", cause.text, setting.name)
+        }
         (None, Some(setting)) => format!("{} ({setting})", cause.text),
         (None, None) => cause.text.clone(),
     }

@@ -85,6 +85,8 @@ pub enum Seen {
     Outage(f64),
     /// The finding has this many occurrences.
     Finding(u64),
+    /// The messages of the finding are spared, and this many others are not.
+    OtherMessages(u64),
     /// The run fails in the same place. It has the value that an expectation found, if that is another one.
     Failure(Option<String>),
     /// The run has ended before the symptom could occur.
@@ -95,7 +97,7 @@ impl Seen {
     /// Returns `None` if the experiment cannot tell.
     pub fn occurs(&self) -> Option<bool> {
         match self {
-            Seen::Gone | Seen::Shortened(_) | Seen::OnlyWait(_) => Some(false),
+            Seen::Gone | Seen::Shortened(_) | Seen::OnlyWait(_) | Seen::OtherMessages(_) => Some(false),
             Seen::Outage(_) | Seen::Finding(_) | Seen::Failure(_) => Some(true),
             Seen::EndedEarly => None,
         }
@@ -173,6 +175,16 @@ impl Proof {
     pub fn last_steps(&self) -> Vec<&Cause> {
         let needs = self.conclusion().needs;
         needs.iter().take(1).flat_map(|need| &need.without).map(|step| &self.steps[step].cause).collect()
+    }
+
+    /// Returns true if a step is no cause of an outage: at least `seconds` remain when it is left out together with the
+    /// other faults that are not needed, so that none of them can have taken its place.
+    pub fn clears(&self, cause: &Cause, seconds: f64) -> bool {
+        let omits_it =
+            |it: &&ExperimentReport| it.without.iter().any(|step| self.steps[step].cause.is_same_step(cause));
+        let with_outage = self.comparable().filter(omits_it).filter(|it| it.seen.occurs() == Some(true));
+        let widest = with_outage.max_by_key(|it| it.without.len());
+        widest.is_some_and(|it| matches!(it.seen, Seen::Outage(left) if left >= seconds))
     }
 
     /// Returns the command that repeats an experiment.

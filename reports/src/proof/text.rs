@@ -32,6 +32,7 @@ impl Proof {
                 let is_aside = self.needs_later_faults_aside(&conclusion.needs);
                 sentences.push(self.lead(last, is_aside, chain));
                 sentences.extend(self.sufficiency(last));
+                sentences.extend(self.other_messages());
                 sentences.extend(self.conditions(earlier));
                 sentences.extend(self.recurrence(last));
 
@@ -109,6 +110,12 @@ impl Proof {
             .then(|| format!("Each of them alone causes {symptom}."))
     }
 
+    /// Warns a user who repeats the experiment that its report has a finding of the same kind.
+    fn other_messages(&self) -> Option<String> {
+        let Seen::OtherMessages(count) = self.main_experiment()?.seen else { return None };
+        Some(format!("In that experiment, it happens to {} instead.", counted(count, "other message")))
+    }
+
     fn alternative(&self, experiment: &ExperimentReport) -> String {
         let effect = if experiment.seen == Seen::Gone { "works" } else { "helps" };
         format!("Leaving out all of these {effect} too: {}", self.list(&experiment.without))
@@ -171,6 +178,7 @@ impl Proof {
             Seen::OnlyWait(seconds) => format!("only a wait of {seconds:.1} s remains"),
             Seen::Outage(seconds) => format!("happens, for {seconds:.1} s of its time"),
             Seen::Finding(count) => format!("happens {}", times(*count)),
+            Seen::OtherMessages(count) => format!("happens only to {}", counted(*count, "other message")),
             Seen::Failure(Some(found)) => format!("is unmet, with {found}"),
             Seen::Failure(None) if self.symptom == ProvedSymptom::UnmetExpectation => "is unmet".to_owned(),
             Seen::Failure(None) => "happens".to_owned(),

@@ -236,8 +236,13 @@ fn render_remedy(page: &mut Page, remedy: &RemedyReport) {
         false => format!(" ({})", remedy.settings.join("; ")),
     };
     let style = if remedy.helps == Some(false) { BAD } else { GOOD };
-    let text = format!("What would have prevented it: {}{settings}{tried}", remedy.text);
+    let text = format!("What would have prevented it: {}{settings}{tried}{}", remedy.text, risk(remedy));
     wrapped(page, "  ", "  ", &text, style);
+}
+
+/// Returns the sentence about the risk of a remedy, after a space.
+pub(super) fn risk(remedy: &RemedyReport) -> String {
+    remedy.risk.as_ref().map_or(String::new(), |risk| format!(" Risk: {risk}."))
 }
 
 #[cfg(test)]

@@ -52,8 +52,14 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
     if let Some(others) = outage::others(group) {
         wrapped(page, "  ", "    ", &format!("For the same reason: {others}."), Style::new());
     }
-    if let Some(remedy) = group.iter().find_map(|outage| outage.remedy.as_ref()) {
-        wrapped(page, "  ", "    ", &format!("Tried with this seed: {}.", remedy.text), GOOD);
+    for (index, change) in worst.tried.iter().enumerate() {
+        let opening = if index == 0 { "Tried with this seed" } else { "Also tried" };
+        let text = format!("{opening}: {}.", change.text);
+        if change.helps == Some(true) {
+            wrapped(page, "  ", "    ", &format!("{text}{}", super::found::risk(change)), GOOD);
+        } else {
+            wrapped(page, "  ", "    ", &text, Style::new());
+        }
     }
 }
 
@@ -79,7 +85,7 @@ fn other_phases(outage: &OutageReport) -> Vec<&OutagePhase> {
     let mut phases: Vec<&OutagePhase> = outage
         .phases
         .iter()
-        .filter(|phase| !is_main(phase) && (is_long(phase) || phase.refused > 0))
+        .filter(|phase| !is_main(phase) && !phase.causes.is_empty() && (is_long(phase) || phase.refused > 0))
         .collect();
     phases.sort_by(|a, b| b.refused.cmp(&a.refused).then(b.total_seconds.total_cmp(&a.total_seconds)));
     phases.truncate(MAX_OTHER_PHASES);
@@ -117,7 +123,7 @@ fn conclusion(outages: &[OutageReport]) -> Option<String> {
     };
     // A wait begins with the last message or fetch before its fault.
     let is_during = |step: &crate::CausingStep| step.at_seconds > worst.from_seconds + 1.0;
-    let root = match worst.root().filter(|cause| cause.is_root()) {
+    let root = match worst.root().filter(|cause| cause.is_root() && !cause.is_setting_refuted) {
         Some(cause) if cause.step.as_ref().is_some_and(is_during) => {
             format!(", prolonged by {}", outage::describe(cause))
         }

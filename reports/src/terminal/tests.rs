@@ -52,6 +52,7 @@ pub(super) fn report() -> RunReport {
                 remedy: Some(RemedyReport {
                     text: long.into(),
                     settings: vec![long.into()],
+                    risk: Some(long.into()),
                     helps: Some(true),
                 }),
             }),

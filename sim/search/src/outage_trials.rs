@@ -1,17 +1,27 @@
-//! Runs the same seed with each remedy for an outage, until the outage is at most half as bad.
+//! Runs the same seed with changes against an outage, and says what has become of it.
+//!
+//! The settings that its causes name come first, and their results are reported whether or not they help. Of the other
+//! changes, the first that helps is reported.
 
-use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Verdict};
+use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Setting, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, RunError, RunOptions};
 
-use crate::proof::symptom::{is_event, may_be_same};
-use crate::remedy::outage::candidates;
-use crate::trial::{Budget, Remedy, Trials};
+use crate::proof::symptom::{NO_TIME, is_event, may_be_same};
+use crate::remedy::outage::{Candidate, candidates};
+use crate::trial::{Budget, Trials};
 
-/// The number of runs for all outages together, unless the effort is unlimited.
-const MAX_TRIALS: usize = 4;
+/// The number of runs for the worst outage and for each other one, unless the effort is unlimited.
+const RUNS_FOR_WORST: usize = 4;
+const RUNS_FOR_OTHER: usize = 2;
+/// A change helps if at most this share of the time and of the failed messages is left.
+const HELPFUL_SHARE: f64 = 2.0 / 3.0;
+/// An outage has not moved if it differs by less than this share, and by less than these seconds. Any change shifts the
+/// retries and heartbeats that end a wait.
+const NOISE_SHARE: f64 = 0.1;
+const NOISE_SECONDS: f64 = 1.0;
 
-/// Adds a remedy to the worst outage of each of the `causes` worst causes. `unlimited` removes the limit on the number
+/// Tries changes on the worst outage of each of the `causes` worst causes. `unlimited` removes the limit on the number
 /// of runs.
 pub(crate) fn try_remedies(
     scenario: &Scenario,
@@ -20,63 +30,174 @@ pub(crate) fn try_remedies(
     causes: usize,
     unlimited: bool,
 ) -> Result<(), RunError> {
-    if report.outages.is_empty() || report.verdict == Verdict::Interrupted {
+    if causes == 0 || report.outages.is_empty() || report.verdict == Verdict::Interrupted {
         return Ok(());
     }
     let scenario = runner::drawn(scenario, options)?;
-    let index_of =
-        |outage: &OutageReport| report.outages.iter().position(|known| std::ptr::eq(known, outage));
-    let groups = reports::outage::grouped(&report.outages);
-    let worst: Vec<usize> = groups.iter().take(causes).filter_map(|group| index_of(group[0])).collect();
-    let mut trials =
-        Trials::new(options, report, if unlimited { Budget::Unlimited } else { Budget::Runs(MAX_TRIALS) });
-    let try_for = |index: &usize| {
-        let outage = &report.outages[*index];
-        let (Remedy { text, settings, .. }, result) = trials
-            .first_effective(candidates(&scenario, outage), |trial| improvement(outage, report, trial))?;
-        Some(RemedyReport { text: format!("{text}, {result}"), settings, helps: Some(true) })
-    };
-    let remedies: Vec<Option<RemedyReport>> = worst.iter().map(try_for).collect();
-    for (index, remedy) in worst.into_iter().zip(remedies) {
-        report.outages[index].remedy = remedy;
+    let original = report.clone();
+    let mut trials = Trials::new(options, &original, Budget::Unlimited);
+
+    for (rank, group) in reports::outage::grouped(&original.outages).iter().take(causes).enumerate() {
+        if !unlimited {
+            trials.set_budget(Budget::Runs(if rank == 0 { RUNS_FOR_WORST } else { RUNS_FOR_OTHER }));
+        }
+        let index = original.outages.iter().position(|known| std::ptr::eq(known, group[0]));
+        let outage = &mut report.outages[index.expect("groups consist of the report's outages")];
+        try_candidates(&mut trials, &scenario, &original, outage);
     }
     Ok(())
 }
 
-/// Describes what has become of an outage in another run, if it is at most half as bad.
-fn improvement(outage: &OutageReport, before: &RunReport, after: &RunReport) -> Option<String> {
-    let is_same = |other: &&OutageReport| {
+fn try_candidates(
+    trials: &mut Trials<'_>,
+    scenario: &Scenario,
+    original: &RunReport,
+    outage: &mut OutageReport,
+) {
+    let before = Extent::of(&[&*outage], original);
+    let mut best = before;
+
+    for Candidate { remedy, tests, raises_limit } in candidates(scenario, outage) {
+        if outage.tried.iter().any(|known| known.settings == remedy.settings) {
+            continue;
+        }
+        let Some(trial) = trials.report_with(&remedy) else { continue };
+        let after = Extent::of(&remains(outage, original, trial), trial);
+
+        // A further remedy is worth reading only if it does better than those before it.
+        let is_best = after.improves_on(best);
+        if tests.is_none() && !is_best {
+            continue;
+        }
+        let text = format!("{}, {}", remedy.text, after.compared_with(before));
+        outage.tried.push(RemedyReport { text, ..remedy.report(after.improves_on(before)) });
+        if is_best {
+            best = after;
+        }
+
+        let Some(setting) = tests.filter(|_| !best.is_gone()) else { return };
+        if !raises_limit && !before.has_event && after.is_about(before) {
+            refute(outage, &setting);
+        }
+    }
+}
+
+fn refute(outage: &mut OutageReport, setting: &Setting) {
+    for cause in outage.phases.iter_mut().flat_map(|phase| &mut phase.causes) {
+        cause.is_setting_refuted |= cause.setting.as_ref() == Some(setting);
+    }
+}
+
+/// Returns the outages of a trial that have taken the place of `outage`.
+fn remains<'a>(outage: &OutageReport, original: &RunReport, trial: &'a RunReport) -> Vec<&'a OutageReport> {
+    let is_related = |other: &&OutageReport| match outage.kind {
+        OutageKind::Reset => is_event(other),
         // A consumer may be behind for a reason of its own, which a remedy for its stall does not address.
-        let is_related = other.kind != OutageKind::Behind || outage.kind == OutageKind::Behind;
-        let is_related = is_related
-            && (outage.kind != OutageKind::Reset
-                || other.kind == OutageKind::Reset
-                || other.kind == OutageKind::Crashed);
-        is_related && may_be_same(outage, other, before)
+        kind => other.kind != OutageKind::Behind || kind == OutageKind::Behind,
     };
-    let remaining: Vec<&OutageReport> = after.outages.iter().filter(is_same).collect();
-    if is_event(outage) && remaining.iter().any(|other| other.kind == outage.kind) {
-        return None;
+    let is_same = |other: &&OutageReport| {
+        let from_seconds = original_time(other.from_seconds, original, trial);
+        let other =
+            OutageReport { from_seconds, to_seconds: from_seconds + other.seconds(), ..(*other).clone() };
+
+        let is_at = |known: &OutageReport| {
+            known.kind == other.kind
+                && known.from_seconds <= other.to_seconds
+                && from_seconds <= known.to_seconds
+        };
+        let is_neighbour = |known: &OutageReport| {
+            known.client == other.client && is_at(known) && known.causes().last() != outage.causes().last()
+        };
+        may_be_same(outage, &other, original) && (is_at(outage) || !original.outages.iter().any(is_neighbour))
+    };
+    trial.outages.iter().filter(is_related).filter(is_same).collect()
+}
+
+/// Returns the time at which the original run had come as far in its steps as a trial has at `seconds`. A quicker
+/// failover ends the step that waits for it sooner, and so moves all later faults.
+fn original_time(seconds: f64, original: &RunReport, trial: &RunReport) -> f64 {
+    let pairs = original.steps.iter().zip(&trial.steps);
+    let mut old_start = 0.0;
+    let mut new_start = 0.0;
+    for (old, new) in
+        pairs.take_while(|(old, new)| old.index == new.index && old.held.and(new.held).is_some())
+    {
+        if (new_start..new.at_seconds).contains(&seconds) {
+            let share = (seconds - new_start) / (new.at_seconds - new_start);
+            return old_start + share * (old.at_seconds - old_start);
+        }
+        old_start = old.at_seconds;
+        new_start = new.at_seconds;
+    }
+    old_start + seconds - new_start
+}
+
+/// How bad an outage is in one run.
+#[derive(Clone, Copy)]
+struct Extent {
+    seconds: f64,
+    /// The messages that failed or were skipped.
+    failed: u64,
+    /// True for a crash or a reset, whose length says nothing.
+    has_event: bool,
+    has_ended: bool,
+    /// The acknowledged messages that the whole run has lost.
+    lost: u64,
+}
+
+impl Extent {
+    fn of(outages: &[&OutageReport], run: &RunReport) -> Extent {
+        Extent {
+            seconds: outages.iter().map(|it| it.seconds()).fold(0.0, f64::max),
+            failed: outages.iter().map(|it| it.unsuccessful()).sum(),
+            has_event: outages.iter().any(|it| is_event(it)),
+            has_ended: outages.iter().all(|it| it.ended),
+            lost: run.clients.values().map(|client| client.lost).sum(),
+        }
     }
 
-    let seconds = remaining.iter().map(|other| other.seconds()).fold(0.0, f64::max);
-    let failed: u64 = remaining.iter().map(|other| other.unsuccessful()).sum();
-    let is_gone = remaining.is_empty() || (seconds < 0.05 && failed == 0 && outage.kind != OutageKind::Reset);
-    match (is_gone, outage.unsuccessful()) {
-        (true, 0) if outage.seconds() >= 1.0 => {
-            Some(format!("there is no outage, instead of one of {:.1} s", outage.seconds()))
+    fn is_gone(self) -> bool {
+        self.seconds < NO_TIME && self.failed == 0 && !self.has_event
+    }
+
+    fn improves_on(self, other: Extent) -> bool {
+        let is_milder = self.seconds <= HELPFUL_SHARE * other.seconds
+            && self.failed as f64 <= HELPFUL_SHARE * other.failed as f64;
+        // An outage that has not ended is shorter only because its run is.
+        let is_better =
+            self.is_gone() || (is_milder && self.has_ended && !(self.has_event && other.has_event));
+        is_better && self.lost <= other.lost
+    }
+
+    fn is_about(self, other: Extent) -> bool {
+        let is_as_long =
+            (self.seconds - other.seconds).abs() <= NOISE_SECONDS.min(NOISE_SHARE * other.seconds);
+        let fails_as_many = self.failed.abs_diff(other.failed) as f64 <= NOISE_SHARE * other.failed as f64;
+        (is_as_long && fails_as_many) || !(self.has_ended || other.has_ended)
+    }
+
+    fn compared_with(self, before: Extent) -> String {
+        let mut text = if self.is_gone() && before.failed == 0 && before.seconds >= 1.0 {
+            format!("there is no outage, instead of one of {:.1} s", before.seconds)
+        } else if self.is_gone() {
+            "there is no outage".to_owned()
+        } else if self.has_event && before.has_event {
+            "it still happens".to_owned()
+        } else if !self.has_ended {
+            "the outage lasts until the end of the run".to_owned()
+        } else if self.is_about(before) {
+            format!("still {:.1} s", self.seconds)
+        } else {
+            format!("{:.1} s instead of {:.1} s", self.seconds, before.seconds)
+        };
+
+        if !self.is_gone() && self.failed != before.failed {
+            text +=
+                &format!(", and {} instead of {} messages fail or are skipped", self.failed, before.failed);
         }
-        (true, _) => Some("there is no outage".to_owned()),
-        _ if 2.0 * seconds > outage.seconds()
-            || 2 * failed > outage.unsuccessful()
-            || outage.kind == OutageKind::Reset =>
-        {
-            None
+        if self.lost > before.lost {
+            text += &format!(", but {} instead of {} acknowledged messages are lost", self.lost, before.lost);
         }
-        (_, 0) => Some(format!("the outage is {seconds:.1} s instead of {:.1} s", outage.seconds())),
-        (_, before) => Some(format!(
-            "the outage is {seconds:.1} s instead of {:.1} s, and {failed} messages fail instead of {before}",
-            outage.seconds()
-        )),
+        text
     }
 }

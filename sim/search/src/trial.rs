@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use reports::{RunReport, StepReport};
+use checkers::suite::Finding;
+use reports::{RemedyReport, RunReport, StepReport};
 use scenario::{Duration, Scenario, VerbKind};
 use sim::runner::experiment::Experiment;
 use sim::runner::{self, Checkpoint, RunFailure, RunOptions};
@@ -17,10 +18,18 @@ pub const TRIAL_RATIO: f64 = 2.0;
 pub struct Remedy {
     /// A human-readable description.
     pub text: String,
-    /// One line for each changed setting or removed step. Remedies with the same lines are tried once.
+    /// One line for each changed setting or step. Remedies with the same lines are tried once.
     pub settings: Vec<String>,
+    /// What the change costs or endangers.
+    pub risk: Option<String>,
     /// The scenario with the change applied.
     pub scenario: Scenario,
+}
+
+impl Remedy {
+    pub(crate) fn report(self, helps: bool) -> RemedyReport {
+        RemedyReport { text: self.text, settings: self.settings, risk: self.risk, helps: Some(helps) }
+    }
 }
 
 /// What is left for further trials.
@@ -55,6 +64,8 @@ impl Budget {
 /// The result of running the seed again.
 pub struct Trial {
     pub report: RunReport,
+    /// In the order of the report's violations.
+    pub findings: Vec<Finding>,
     pub failure: Option<RunFailure>,
 }
 
@@ -104,7 +115,15 @@ impl<'a> Trials<'a> {
         let outcome = resumed.unwrap_or_else(|| runner::run(scenario, &options)).ok();
 
         self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
-        outcome.map(|outcome| Trial { report: outcome.report, failure: outcome.failure })
+        outcome.map(|outcome| Trial {
+            report: outcome.report,
+            findings: outcome.findings,
+            failure: outcome.failure,
+        })
+    }
+
+    pub(crate) fn set_budget(&mut self, budget: Budget) {
+        self.budget = budget;
     }
 
     pub(crate) fn is_spent(&self) -> bool {
@@ -158,10 +177,15 @@ impl<'a> Trials<'a> {
         })
     }
 
-    fn report_with(&mut self, remedy: &Remedy) -> Option<&RunReport> {
+    /// Returns the report of the run with a remedy, if the budget allows that run and it is comparable.
+    pub(crate) fn report_with(&mut self, remedy: &Remedy) -> Option<&RunReport> {
         if let Some(known) = self.tried.iter().position(|(known, _)| known.settings == remedy.settings) {
             return self.tried[known].1.as_ref();
         }
+        if self.is_spent() {
+            return None;
+        }
+
         let options = RunOptions { ignore_failed_expectations: true, ..RunOptions::default() };
         let trial = self.run(&paced(remedy.scenario.clone(), &self.original.steps), options, f64::INFINITY);
         let report = trial.filter(|trial| trial.failure.is_none()).map(|trial| trial.report);
@@ -195,8 +219,8 @@ fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
     scenario
 }
 
-/// Returns true if a fault of the original run also occurred in a trial. A removed step has no report there,
-/// and repair steps are ignored because they may have nothing left to repair.
+/// Returns true if a fault of the original run also occurred in a trial. Repair steps
+/// are ignored because they may have nothing left to repair.
 fn fault_recurred(step: &StepReport, tried: &[StepReport]) -> bool {
     let is_passive = matches!(step.verb, VerbKind::Wait | VerbKind::Show)
         || step.verb.is_check()

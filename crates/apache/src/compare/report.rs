@@ -241,7 +241,7 @@ impl Outcomes {
             error: _,
             phases: _,
             proof: _,
-            remedy: _,
+            tried: _,
         } = outage;
         self.leave_out("the times, partitions, late messages and retried errors of single outages");
 

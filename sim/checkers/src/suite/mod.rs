@@ -41,13 +41,16 @@ use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
 use crate::transactions::{OpenTransactions, Transactions};
-use crate::{Cause, Checker, ExemptionKind, Observation, Subject, Violation};
+use crate::{Cause, Checker, Detail, ExemptionKind, Observation, Subject, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 use ledger::EarlierFindings;
 pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
 pub use programs::FinalEvidence;
+
+/// The number of messages that a finding names, which bounds its memory.
+const MAX_NAMED_MESSAGES: usize = 1 << 16;
 
 /// All violations of one checker with the same subject and cause.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,9 +65,16 @@ pub struct Finding {
     pub at: SimTime,
     /// The number of occurrences. It is 0 for a loss whose records have all come back, which no report shows.
     pub count: u64,
+    /// The occurrences that are about a message with a name.
+    named: Vec<(Message, SimTime)>,
 }
 
 impl Finding {
+    /// Returns the message and the time of each occurrence, or `None` unless all of them are known.
+    pub fn messages(&self) -> Option<&[(Message, SimTime)]> {
+        (self.named.len() as u64 == self.count).then_some(self.named.as_slice())
+    }
+
     /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
     /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
     pub fn matches_name(&self, name: &str) -> bool {
@@ -274,7 +284,9 @@ impl Checkers {
             self.withdraw_finding(partition, &loss);
         }
         for (partition, loss) in std::mem::take(&mut self.ledger.unreported) {
-            self.add_occurrences(at, self.lost_write(partition, &loss), loss.exemption, loss.entry.len());
+            let violation = self.lost_write(partition, &loss);
+            let messages = loss.messages.iter().map(|(_, message)| *message);
+            self.add_occurrences(at, violation, loss.exemption, loss.entry.len(), messages);
         }
         first_new
     }
@@ -319,7 +331,13 @@ impl Checkers {
 
     /// Adds a violation whose exemption has been decided.
     pub fn add_finding(&mut self, at: SimTime, violation: Violation, exemption: Option<Exemption>) {
-        self.add_occurrences(at, violation, exemption, 1);
+        let message = match violation.detail {
+            Detail::Message(message) | Detail::TwoMessages(message, _) | Detail::Order { message, .. } => {
+                Some(message)
+            }
+            _ => None,
+        };
+        self.add_occurrences(at, violation, exemption, 1, message.into_iter());
     }
 
     fn add_occurrences(
@@ -328,13 +346,27 @@ impl Checkers {
         violation: Violation,
         exemption: Option<Exemption>,
         count: u64,
+        messages: impl Iterator<Item = Message>,
     ) {
         let (exemption_kind, evidence) =
             exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
-        match self.findings.iter_mut().rfind(|known| known.includes(&violation, exemption_kind)) {
-            Some(known) => known.count += count,
-            None => self.findings.push(Finding { violation, exemption_kind, evidence, at, count }),
+        let known = self.findings.iter().rposition(|known| known.includes(&violation, exemption_kind));
+        let index = known.unwrap_or(self.findings.len());
+        if known.is_none() {
+            self.findings.push(Finding {
+                violation,
+                exemption_kind,
+                evidence,
+                at,
+                count: 0,
+                named: Vec::new(),
+            });
         }
+
+        let finding = &mut self.findings[index];
+        let room = MAX_NAMED_MESSAGES - finding.named.len();
+        finding.count += count;
+        finding.named.extend(messages.take(room).map(|message| (message, at)));
     }
 
     /// Takes records that have come back out of their finding.
@@ -351,6 +383,8 @@ impl Checkers {
 
         let finding = &mut self.findings[index];
         finding.count -= loss.entry.len();
+        let returned: BTreeSet<Message> = loss.messages.iter().map(|(_, message)| *message).collect();
+        finding.named.retain(|(message, _)| !returned.contains(message));
         if let Some((next, other)) = successor.filter(|_| finding.violation == violation) {
             finding.violation = next;
             finding.evidence = other.exemption.as_ref().map(|exemption| exemption.evidence.clone());

@@ -51,7 +51,7 @@ impl Checkers {
         for ProgramFinding { violation, exemption, count } in findings {
             let (exemption_kind, evidence) =
                 exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
-            self.findings.push(Finding { violation, exemption_kind, evidence, at, count });
+            self.findings.push(Finding { violation, exemption_kind, evidence, at, count, named: Vec::new() });
         }
     }
 }

@@ -258,20 +258,21 @@ fn take_list(report: &mut Value, key: &str) -> Vec<Value> {
 /// `json` has all of them, as `run --json` does.
 fn outages(all: &[OutageReport], json: &Value, focused: &[String]) -> Vec<format::Outage> {
     let micros = |seconds: f64| (seconds * 1e6).round() as i64;
+    let in_json = |outage: &OutageReport, key: &str| {
+        all.iter().position(|it| it == outage).map_or(Value::Null, |index| json[index][key].clone())
+    };
     let convert = |outage: &OutageReport| format::Outage {
         from: micros(outage.from_seconds),
         to: micros(outage.to_seconds),
         summary: reports::outage::summary(outage),
         causes: reports::outage::clauses(outage.causes()).chain(reports::outage::proof(outage)).collect(),
-        remedy: outage.remedy.as_ref().map(|remedy| remedy.text.clone()),
+        remedy: outage.remedy().map(|remedy| remedy.text.clone()),
         client: outage.client.clone(),
         partitions: outage.partitions.clone(),
         unsuccessful: outage.unsuccessful(),
         explained_at: outage.main_phase().map(|phase| micros(phase.from_seconds + phase.total_seconds / 2.0)),
-        proof: all
-            .iter()
-            .position(|it| it == outage)
-            .map_or(Value::Null, |index| json[index]["proof"].clone()),
+        proof: in_json(outage, "proof"),
+        tried: in_json(outage, "tried"),
     };
     let groups = reports::outage::grouped(all);
     let shown =

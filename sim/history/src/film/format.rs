@@ -206,6 +206,8 @@ pub struct Outage {
     pub explained_at: Option<Micros>,
     /// As in `run --json`.
     pub proof: Value,
+    /// As in `run --json`.
+    pub tried: Value,
 }
 
 /// What a program did with the first message of a finding. See [`checkers::handling::Handling`].

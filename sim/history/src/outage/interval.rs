@@ -313,7 +313,7 @@ impl Interval {
             error: error.map(|error| error.name().to_owned()),
             phases: phases.collect(),
             proof: None,
-            remedy: None,
+            tried: Vec::new(),
         })
     }
 }

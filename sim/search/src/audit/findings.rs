@@ -13,7 +13,7 @@ use crate::audit::plan::Audit;
 use crate::audit::results::{Impact, Results, Run, Subject, worst};
 use crate::audit::settings::DEFAULT_REPLICAS;
 use crate::audit::weakness::{Examiner, Repair, Weakness};
-use crate::remedy::{Applied, Change, Scope};
+use crate::remedy::{Applied, Change, Scope, join_risks, risks};
 
 /// The failures that have one cause.
 #[derive(Clone, Debug)]
@@ -29,6 +29,8 @@ pub struct Finding {
     pub edits: Vec<Edit>,
     /// The changes in words, to follow "with".
     pub remedy: Option<String>,
+    /// What the changes cost or endanger.
+    pub risk: Option<String>,
     /// The worst run that is left with all remedies, if they were tried.
     pub after: Option<Run>,
     repair: Option<Repair>,
@@ -67,7 +69,17 @@ impl Finding {
 
     fn new(run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
         let (dependents, edits) = (Vec::new(), Vec::new());
-        Finding { title: None, runs: vec![run], dependents, faults, edits, remedy: None, after: None, repair }
+        Finding {
+            title: None,
+            runs: vec![run],
+            dependents,
+            faults,
+            edits,
+            remedy: None,
+            risk: None,
+            after: None,
+            repair,
+        }
     }
 
     fn weakness(&self) -> Option<&Weakness> {
@@ -100,6 +112,7 @@ impl Diagnosis {
             finding.title = Some(repair.weakness.title(&audit.scenario, &subjects));
             finding.edits = edits::resolve(&repair.values, origins);
             finding.remedy = describe(audit, &repair.changes);
+            finding.risk = risk(audit, &repair.changes);
         }
         diagnosis.findings.sort_by(|a, b| a.worst().rank(b.worst()));
         diagnosis
@@ -231,6 +244,12 @@ fn rank(change: &Change) -> u8 {
         Change::RackAwareness => 3,
         _ => 4,
     }
+}
+
+fn risk(audit: &Audit, changes: &[Change]) -> Option<String> {
+    let mut changes = changes.to_vec();
+    changes.sort_by_key(rank);
+    join_risks(&risks(&audit.scenario, &changes))
 }
 
 /// Returns the words for the changes that have an effect. Equal changes of several topics are named once.

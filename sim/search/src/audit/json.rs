@@ -42,6 +42,7 @@ struct FindingJson<'a> {
     subjects: Vec<String>,
     changes: Vec<EditJson<'a>>,
     remedy: Option<RemedyJson>,
+    risk: Option<&'a str>,
     reproduce: Option<String>,
 }
 
@@ -131,6 +132,7 @@ impl Summary<'_> {
             subjects: finding.subjects().map(Subject::to_string).collect(),
             changes: finding.edits.iter().map(edit).collect(),
             remedy: tried.map(|(change, after)| remedy(change, &after.impact)),
+            risk: finding.risk.as_deref(),
             reproduce: Some(self.replay(finding.worst())),
         }
     }

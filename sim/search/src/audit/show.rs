@@ -112,6 +112,8 @@ impl Summary<'_> {
             }
             _ => "No remedy was tried.".to_owned(),
         });
+        let risk = finding.risk.as_ref().filter(|_| finding.after.is_some());
+        lines.extend(risk.map(|risk| format!("Risk: {risk}.")));
         lines
     }
 

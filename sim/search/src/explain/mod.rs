@@ -12,7 +12,7 @@ pub mod explanation;
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
 use checkers::{Detail, ExemptionKind, Subject};
-use reports::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
+use reports::{ExplanationReport, RunReport, ViolationReport};
 use scenario::Scenario;
 use sim::observer::recording::{Recording, Watch};
 use sim::runner::{self, RunError, RunOptions};
@@ -75,19 +75,13 @@ pub fn explain(
         });
         // A remedy that was tried for another finding costs nothing, so it comes first.
         let mut remedies: Vec<_> = trials.tried().cloned().collect();
-        remedies.extend(crate::remedy::finding::candidates(
-            scenario,
-            finding,
-            &report.steps,
-            violation.at_seconds,
-        ));
+        remedies.extend(crate::remedy::finding::candidates(scenario, finding));
         if let Some(invariant) = report.invariant_of(violation) {
             remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
         }
         let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
         let remedy = trials.first_effective(remedies, helps);
-        let remedy =
-            remedy.map(|(r, ())| RemedyReport { text: r.text, settings: r.settings, helps: Some(true) });
+        let remedy = remedy.map(|(remedy, ())| remedy.report(true));
         let text = scenario.secrets.hide_known(&explanation.text).into_owned();
         explanations.push((text, ExplanationReport { rows: explanation.rows, remedy }));
     }

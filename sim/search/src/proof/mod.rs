@@ -5,6 +5,7 @@
 //! these runs. The chain that rules have found for an outage only supplies the first suspect, and is corrected if the
 //! experiments contradict it.
 
+mod messages;
 pub(crate) mod names;
 mod series;
 mod smallest;
@@ -28,7 +29,7 @@ pub(crate) fn prove(scenario: &Scenario, options: &RunOptions, outcome: &mut Out
     let original = outcome.report.clone();
     let log = Arc::new(outcome.steps.clone());
     let trials = Trials::new(options, &original, budget).with_checkpoint(outcome.checkpoint.take());
-    let mut bench = Bench { scenario, log, trials };
+    let mut bench = Bench { scenario, findings: &outcome.findings, log, trials };
     let report = &mut outcome.report;
 
     // What has failed the run gets the budget first. Most findings are consequences of a loss, and share its experiments.
@@ -82,10 +83,11 @@ fn has_complete_proofs(report: &RunReport) -> bool {
 }
 
 fn prove_findings(bench: &mut Bench<'_>, report: &mut RunReport, selects: &dyn Fn(&ViolationReport) -> bool) {
-    for index in 0..report.violations.len() {
+    let findings = bench.findings;
+    for (index, found) in findings.iter().enumerate() {
         let finding = &report.violations[index];
         if finding.proof.is_none() && selects(finding) {
-            report.violations[index].proof = bench.prove(Symptom::Finding(finding), report, None);
+            report.violations[index].proof = bench.prove(Symptom::Finding(finding, found), report, None);
         }
     }
 }
@@ -124,7 +126,7 @@ fn prove_outage(bench: &mut Bench<'_>, report: &mut RunReport, index: usize, end
     }
 }
 
-/// Makes the main chain of an outage end at a proved fault.
+/// Makes the main chain of an outage end at a proved fault, and takes the steps that are cleared out of all chains.
 fn adopt(outage: &mut OutageReport, proof: Proof) {
     for root in outage.phases.iter_mut().filter_map(|phase| phase.causes.last_mut()) {
         root.is_proved = proof.faults.iter().any(|fault| fault.is_same_step(root));
@@ -138,6 +140,14 @@ fn adopt(outage: &mut OutageReport, proof: Proof) {
             chain.truncate(1);
         }
         chain.extend(proof.last_steps().pop().map(|step| Cause { is_proved: true, ..step.clone() }));
+    }
+
+    let seconds = outage.seconds();
+    for phase in &mut outage.phases {
+        let with_half_of_phase = seconds - phase.total_seconds / 2.0;
+        if phase.causes.pop_if(|root| !root.is_proved && proof.clears(root, with_half_of_phase)).is_some() {
+            phase.causes.truncate(1);
+        }
     }
     outage.proof = Some(proof);
 }

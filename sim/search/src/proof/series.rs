@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use checkers::suite::Finding;
 use reports::proof::{ExperimentReport, ProofStep, ProofStepKind, StepSet};
 use reports::{Proof, RunReport};
 use scenario::Scenario;
@@ -26,6 +27,8 @@ const OTHER_TIMINGS: u64 = 3;
 /// What the experiments on all symptoms of a run share.
 pub(super) struct Bench<'a> {
     pub scenario: &'a Scenario,
+    /// In the order of the report's violations.
+    pub findings: &'a [Finding],
     pub log: Arc<StepLog>,
     pub trials: Trials<'a>,
 }
@@ -211,7 +214,7 @@ impl Series<'_, '_> {
         let next_fault = next_fault.map(|index| self.bench.log.steps[*index].place().at_seconds);
         let scenario = self.bench.scenario;
         let trial = self.bench.trials.without(scenario, &experiment, self.until)?;
-        let seen = self.symptom.seen_in(trial, self.original, next_fault, &scenario.secrets);
+        let seen = self.symptom.seen_in(trial, self.original, next_fault, scenario);
         let occurs = seen.occurs();
 
         let arguments = ExperimentRequest::of(&experiment).arguments();

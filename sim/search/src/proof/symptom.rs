@@ -1,11 +1,15 @@
 //! Recognises a finding, an outage or a failure of one run in another run of the same seed.
 
+use checkers::suite::Finding;
 use reports::proof::{ProvedSymptom, Seen};
 use reports::{InvariantReport, InvariantStatus, OutageKind, OutageReport, RunReport, ViolationReport};
 use scenario::secrets::Secrets;
+use scenario::{ClientKind, Scenario};
 use sim::runner::RunFailure;
 
+use super::messages;
 use super::suspects::Clues;
+use crate::remedy::client_of;
 use crate::trial::Trial;
 
 /// The seconds by which a wait or a refusal may move in another run and still be the same one.
@@ -17,11 +21,11 @@ const SAME_SHARE: f64 = 0.5;
 /// A refusal of fewer seconds is an event, whose length says nothing.
 const SHORT_REFUSAL: f64 = 2.0;
 /// Fewer seconds would be printed as 0.0.
-const NO_TIME: f64 = 0.05;
+pub(crate) const NO_TIME: f64 = 0.05;
 
 #[derive(Clone, Copy)]
 pub(super) enum Symptom<'a> {
-    Finding(&'a ViolationReport),
+    Finding(&'a ViolationReport, &'a Finding),
     Outage(&'a OutageReport),
     /// An unmet expectation, or a cluster that did not recover.
     Failure(&'a RunFailure),
@@ -30,8 +34,8 @@ pub(super) enum Symptom<'a> {
 impl<'a> Symptom<'a> {
     pub fn kind(self) -> ProvedSymptom {
         match self {
-            Symptom::Finding(finding) if finding.invariant().is_some() => ProvedSymptom::BrokenInvariant,
-            Symptom::Finding(finding) => ProvedSymptom::Finding(finding.subject.clone()),
+            Symptom::Finding(finding, _) if finding.invariant().is_some() => ProvedSymptom::BrokenInvariant,
+            Symptom::Finding(finding, _) => ProvedSymptom::Finding(finding.subject.clone()),
             Symptom::Outage(_) => ProvedSymptom::Outage,
             Symptom::Failure(RunFailure::Expectation(_)) => ProvedSymptom::UnmetExpectation,
             Symptom::Failure(_) => ProvedSymptom::NoRecovery,
@@ -41,7 +45,7 @@ impl<'a> Symptom<'a> {
     /// Returns true if the symptom counts at any time of another run, so that later faults could cause it again.
     pub fn counts_at_any_time(self) -> bool {
         match self {
-            Symptom::Finding(_) => true,
+            Symptom::Finding(..) => true,
             Symptom::Outage(outage) => is_event(outage),
             Symptom::Failure(_) => false,
         }
@@ -49,7 +53,7 @@ impl<'a> Symptom<'a> {
 
     pub fn clues(self, original: &'a RunReport) -> Clues<'a> {
         match self {
-            Symptom::Finding(finding) => {
+            Symptom::Finding(finding, found) => {
                 let related = || original.violations.iter().filter(|other| other.subject == finding.subject);
                 let rows = related().flat_map(|it| &it.analysis).flat_map(|analysis| &analysis.rows);
                 let proofs = related().filter(|it| it.reason == finding.reason).flat_map(|it| &it.proof);
@@ -57,7 +61,7 @@ impl<'a> Symptom<'a> {
                 let causes = proofs.flat_map(|proof| &proof.faults).chain(chain);
                 let actors = chain.iter().filter_map(|cause| cause.actor.as_deref());
                 Clues {
-                    until_seconds: finding.at_seconds,
+                    until_seconds: finding.at_seconds + messages::delay_of_first(found),
                     onset_seconds: None,
                     roots: causes.flat_map(|cause| &cause.step).collect(),
                     actors: rows.map(|row| row.actor.as_str()).chain(actors).collect(),
@@ -89,7 +93,7 @@ impl<'a> Symptom<'a> {
         trial: &Trial,
         original: &RunReport,
         next_fault: Option<f64>,
-        secrets: &Secrets,
+        scenario: &Scenario,
     ) -> Seen {
         let report = &trial.report;
         let is_complete = match &trial.failure {
@@ -98,20 +102,44 @@ impl<'a> Symptom<'a> {
             Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted) => false,
         };
         let (seen, could_occur) = match self {
-            Symptom::Finding(finding) => {
-                let same = report.violations.iter().filter(|other| is_same_finding(finding, other, original));
-                let count = same.map(|other| other.count).reduce(|sum, count| sum + count);
-                (count.map_or(Seen::Gone, Seen::Finding), is_complete && is_measured(finding, report))
+            Symptom::Finding(finding, found) => {
+                let seen = rest_of_finding(finding, found, trial, original, scenario);
+                (seen, is_complete && is_measured(finding, report))
             }
             Symptom::Outage(outage) => {
-                let others = counterparts(outage, report, original, next_fault);
+                let mut others = counterparts(outage, report, original, next_fault);
+                others.retain(|other| !is_elsewhere(outage, other, scenario));
                 (rest_of_outage(outage, &others), is_complete || report.virtual_seconds >= outage.to_seconds)
             }
             Symptom::Failure(failure) => {
-                (rest_of_failure(failure, trial.failure.as_ref(), secrets), trial.failure.is_none())
+                (rest_of_failure(failure, trial.failure.as_ref(), &scenario.secrets), trial.failure.is_none())
             }
         };
         if could_occur || seen.occurs() == Some(true) { seen } else { Seen::EndedEarly }
+    }
+}
+
+fn rest_of_finding(
+    finding: &ViolationReport,
+    found: &Finding,
+    trial: &Trial,
+    original: &RunReport,
+    scenario: &Scenario,
+) -> Seen {
+    assert_eq!(trial.report.violations.len(), trial.findings.len(), "each finding has one report");
+    let all = trial.report.violations.iter().zip(&trial.findings);
+    let alike: Vec<&Finding> =
+        all.filter(|(other, _)| is_like_finding(finding, other, original)).map(|(_, other)| other).collect();
+    if alike.is_empty() {
+        return Seen::Gone;
+    }
+
+    let count = alike.iter().map(|other| other.count).sum();
+    let drifts = messages::drifts(scenario, original, &trial.report);
+    if alike.iter().all(|other| messages::are_disjoint(found, other, &drifts)) {
+        Seen::OtherMessages(count)
+    } else {
+        Seen::Finding(count)
     }
 }
 
@@ -135,7 +163,7 @@ pub(crate) fn is_measured(finding: &ViolationReport, other: &RunReport) -> bool 
         || other.invariant_of(finding).is_some_and(|it| it.status() != InvariantStatus::NeverMeasured)
 }
 
-fn is_same_finding(finding: &ViolationReport, other: &ViolationReport, original: &RunReport) -> bool {
+fn is_like_finding(finding: &ViolationReport, other: &ViolationReport, original: &RunReport) -> bool {
     let is_like = |it: &ViolationReport| (&it.name, &it.subject) == (&finding.name, &finding.subject);
     // A subject has one finding for each exemption, and each has a cause of its own.
     let is_sibling = other.reason != finding.reason
@@ -197,6 +225,26 @@ fn counterparts<'a>(
         may_be_same(outage, other, original) && !is_of_next_fault(other) && (repeats || !is_neighbour(other))
     };
     trial.outages.iter().filter(is_counterpart).collect()
+}
+
+/// Returns true if two outages of a client have no partition in common, and that is no matter of chance. It is one for a
+/// group, which divides its partitions anew, and for a producer that picks them at random.
+fn is_elsewhere(outage: &OutageReport, other: &OutageReport, scenario: &Scenario) -> bool {
+    let has_fixed_partitions = client_of(scenario, &outage.client).is_some_and(|client| {
+        matches!(
+            client.kind,
+            ClientKind::Producer { keys: 1.., .. } | ClientKind::Consumer { group: None, .. }
+        )
+    });
+    // A message that fails before it has a partition counts for its whole topic.
+    let is_topic = |name: &String| scenario.topics.iter().any(|topic| topic.name == *name);
+    let lists_all = |it: &OutageReport| {
+        (1..OutageReport::MAX_PARTITIONS).contains(&it.partitions.len())
+            && !it.partitions.iter().any(is_topic)
+    };
+    let share_partition = outage.partitions.iter().any(|it| other.partitions.contains(it));
+
+    has_fixed_partitions && lists_all(outage) && lists_all(other) && !share_partition
 }
 
 fn rest_of_outage(outage: &OutageReport, counterparts: &[&OutageReport]) -> Seen {

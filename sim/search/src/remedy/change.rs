@@ -3,10 +3,12 @@
 use broker_core::config::{node_key, topic_key};
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::config::ClientKind::{Consumer, Producer};
+use client::workload::PoisonEffect;
 use scenario::mutants::Mutant;
 use scenario::{Cluster, NodeDef, RollUntil, Scenario, Step, Verb};
 
 use super::nodes;
+use super::settings::{Companion, SettingRow, row_of};
 
 /// A change to a scenario. Nodes and topics are those of the cluster from which the scenario is seen.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +37,10 @@ pub enum Change {
         client: String,
         count: u32,
     },
+    /// Makes a consumer catch the error of each record that would end it.
+    SkipFatalRecords {
+        client: String,
+    },
     WithoutMutant(Mutant),
     /// `path` is that of [`reports::CausingStep`].
     Step {
@@ -52,8 +58,8 @@ pub enum Scope {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum StepEdit {
-    Remove,
-    KeepSettings,
+    /// Formats a wiped disk with the id of its cluster.
+    KeepClusterId,
     StopInsteadOfKill,
     AwaitIsr,
     /// Limits a reassignment to this many bytes a second.
@@ -67,7 +73,7 @@ impl StepEdit {
 }
 
 /// Names the step at a path. A change is made in the file, and so in all rounds of a `repeat`.
-pub(super) fn step_name(path: &[usize]) -> String {
+fn step_name(path: &[usize]) -> String {
     let indexes: Vec<String> = path.iter().map(usize::to_string).collect();
     let rounds = if path.len() > 1 { " in every round" } else { "" };
     format!("step {}{rounds}", indexes.join("."))
@@ -103,6 +109,15 @@ impl Scope {
         Change::Set { scope: self.clone(), name: name.to_owned(), value: Some(value.to_string()) }
     }
 
+    pub(super) fn unset(&self, name: &str) -> Change {
+        Change::Set { scope: self.clone(), name: name.to_owned(), value: None }
+    }
+
+    /// Lowers a setting to `limit`, if it is higher or unlimited.
+    pub(super) fn at_most(&self, scenario: &Scenario, name: &str, limit: u64) -> Option<Change> {
+        self.number(scenario, name).is_none_or(|old| old as u64 > limit).then(|| self.set(name, limit))
+    }
+
     /// Returns the default of Apache Kafka, which is not always that of a scenario.
     pub fn kafka_default(&self, name: &str) -> Option<&'static str> {
         match self {
@@ -115,7 +130,7 @@ impl Scope {
     }
 
     /// Returns the value with which each node starts, those of brokers first. A client has the same value for all.
-    fn values(&self, scenario: &Scenario, name: &str) -> Vec<Option<String>> {
+    pub(super) fn values(&self, scenario: &Scenario, name: &str) -> Vec<Option<String>> {
         let on = |node: &NodeDef| match self {
             Scope::Nodes => scenario::node_config(scenario, node).remove(name),
             Scope::Topic(topic) => {
@@ -140,39 +155,66 @@ impl Scope {
 }
 
 impl Change {
-    /// Adds the changes of other settings without which a client of Apache Kafka would reject this one.
-    pub(super) fn with_prerequisites(&self, scenario: &Scenario) -> Vec<Change> {
-        const HEARTBEAT: &str = "heartbeat.interval.ms";
-        const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
-        let mut all = vec![self.clone()];
-        let Change::Set { scope: scope @ Scope::Client(client), name, value: Some(value) } = self else {
-            return all;
+    /// Returns the general row of the setting that is changed.
+    pub(super) fn row(&self) -> Option<&'static SettingRow> {
+        let Change::Set { name, .. } = self else { return None };
+        row_of(name, None)
+    }
+
+    /// Adds the changes of those companions that do not fit the new value.
+    pub(super) fn with(self, companions: &[Companion], scenario: &Scenario) -> Vec<Change> {
+        let Change::Set { scope, value: Some(value), .. } = &self else { return vec![self] };
+        let share = |percent: u64| Some(value.parse::<u64>().ok()? * percent / 100);
+        let is_set = |name: &str| {
+            scenario
+                .clients
+                .iter()
+                .any(|it| *scope == Scope::Client(it.name.clone()) && it.config.contains_key(name))
         };
-        let number = |name: &str| scope.number(scenario, name);
-        match (name.as_str(), value.as_str()) {
-            ("enable.idempotence", "true") => {
-                all.extend((number(IN_FLIGHT) > Some(5)).then(|| scope.set(IN_FLIGHT, 5)));
-                all.extend((number("retries") == Some(0)).then(|| scope.set("retries", i32::MAX)));
+
+        let change = |companion: &Companion| match *companion {
+            Companion::AtMost(name, limit) => scope.at_most(scenario, name, limit),
+            Companion::AtMostPercent(name, percent) => scope.at_most(scenario, name, share(percent)?),
+            Companion::AtLeastPercent(name, percent) => {
+                let least = share(percent)?;
+                (least > scope.number(scenario, name)? as u64).then(|| scope.set(name, least))
             }
-            ("session.timeout.ms", _) if number(HEARTBEAT) >= value.parse().ok() => {
-                all.push(scope.set(HEARTBEAT, 3000))
+            Companion::NotZero(name) => {
+                let default = scope.kafka_default(name)?;
+                (scope.number(scenario, name)? == 0).then(|| scope.set(name, default))
             }
-            ("group.protocol", "consumer") => {
-                let is_set = |name: &&str| {
-                    scenario.clients.iter().any(|it| it.name == *client && it.config.contains_key(*name))
-                };
-                let classic = ["session.timeout.ms", HEARTBEAT, "partition.assignment.strategy"]
-                    .into_iter()
-                    .filter(is_set);
-                all.extend(classic.map(|name| Change::Set {
-                    scope: scope.clone(),
-                    name: name.to_owned(),
-                    value: None,
-                }));
+            Companion::Unset(name) => is_set(name).then(|| scope.unset(name)),
+        };
+        [self.clone()].into_iter().chain(companions.iter().filter_map(change)).collect()
+    }
+
+    /// Returns what the change costs or endangers, as a clause. Fixing a bug has no risk.
+    pub(super) fn risk(&self) -> Option<&'static str> {
+        Some(match self {
+            Change::Set { .. } => self.row()?.risk,
+            Change::Reassign { .. } => "each new replica takes disk space, and bandwidth while it is copied",
+            Change::Controllers(_) => "each change of metadata waits for more controllers",
+            Change::Brokers(_) => "more brokers cost more to run",
+            Change::SpreadOverZones | Change::RackAwareness => {
+                "traffic between zones is slower, and may be billed"
             }
-            _ => {}
-        }
-        all
+            Change::PersistentStorage => "a pod can start only where its volume is available",
+            Change::Instances { .. } => "each member that joins or leaves causes a rebalance",
+            Change::SkipFatalRecords { .. } => {
+                "a skipped record is never processed, unless it goes to a dead-letter topic"
+            }
+            Change::WithoutMutant(_) => return None,
+            Change::Step { edit, .. } => match edit {
+                StepEdit::StopInsteadOfKill => "a shutdown takes longer, and a crash still causes the outage",
+                StepEdit::AwaitIsr => "the roll takes longer, and halts at a broker that cannot catch up",
+                StepEdit::Throttle(_) => {
+                    "the move takes longer, and never ends if producers write faster than that"
+                }
+                StepEdit::KeepClusterId => {
+                    "the node joins with an empty disk, and must copy all its replicas"
+                }
+            },
+        })
     }
 
     /// Returns `None`, and changes nothing, if the change is in effect already or does not fit the scenario.
@@ -192,6 +234,14 @@ impl Change {
                     .find(|it| it.name == *client && it.instances < *count)?
                     .instances = *count;
                 Some(Applied::new(format!("{count} instances"), "of", client.clone()))
+            }
+            Change::SkipFatalRecords { client } => {
+                let poison = &mut scenario.clients.iter_mut().find(|it| it.name == *client)?.poison;
+                let count = poison.len();
+                poison.retain(|(_, effect)| !matches!(effect, PoisonEffect::Fatal));
+
+                let new = "an error handler that skips fatal records".to_owned();
+                (poison.len() < count).then(|| Applied::new(new, "in", client.clone()))
             }
             Change::WithoutMutant(mutant) => {
                 // A mirror has the client mutants of all its clusters.
@@ -293,14 +343,12 @@ fn spread(cluster: &Cluster, old: &[i32], count: usize) -> Vec<i32> {
     chosen
 }
 
-fn edit_step(steps: &mut Vec<Step>, path: &[usize], edit: StepEdit) -> Option<String> {
+fn edit_step(steps: &mut [Step], path: &[usize], edit: StepEdit) -> Option<String> {
     let (index, inner) = path.split_first()?;
-    let position = steps.iter().position(|step| step.index == *index)?;
-    let step = &mut steps[position];
+    let step = steps.iter_mut().find(|step| step.index == *index)?;
     match (edit, &mut step.verb) {
         (_, Verb::Repeat(repeat)) if !inner.is_empty() => return edit_step(&mut repeat.steps, inner, edit),
-        (StepEdit::Remove, _) => _ = steps.remove(position),
-        (StepEdit::KeepSettings, _) => _ = step.setting_changes.take()?,
+        (StepEdit::KeepClusterId, _) => _ = step.cluster_id.take()?,
         (StepEdit::StopInsteadOfKill, Verb::Kill(targets)) => {
             step.verb = Verb::Stop(std::mem::take(targets), true)
         }
@@ -318,8 +366,7 @@ fn edit_step(steps: &mut Vec<Step>, path: &[usize], edit: StepEdit) -> Option<St
         _ => return None,
     }
     Some(match edit {
-        StepEdit::Remove => "left out".to_owned(),
-        StepEdit::KeepSettings => "no new settings".to_owned(),
+        StepEdit::KeepClusterId => "the cluster's own id on the new disk".to_owned(),
         StepEdit::StopInsteadOfKill => "stop instead of kill".to_owned(),
         StepEdit::AwaitIsr => "a roll that waits for the ISR".to_owned(),
         StepEdit::Throttle(rate) => format!("--throttle {rate}"),

@@ -2,21 +2,16 @@
 
 use checkers::suite::Finding;
 use checkers::{Checker, ExemptionKind};
-use reports::{Cause, StepReport};
-use scenario::{ClientKind, Scenario, Step};
+use reports::Cause;
+use scenario::{ClientKind, Scenario};
 use wire::sorted::SortedSet;
 
-use super::change::StepEdit;
+use super::named::{Waiter, group_of};
 use super::{Change, MIN_ISR, SAFE_REPLICAS, Scope, remedy, replicas};
 use crate::trial::Remedy;
 
-/// Returns the candidate remedies for a finding, most likely first. `steps` are those of the run that found it.
-pub fn candidates(
-    scenario: &Scenario,
-    finding: &Finding,
-    steps: &[StepReport],
-    found_at: f64,
-) -> Vec<Remedy> {
+/// Returns the candidate remedies for a finding, most likely first.
+pub fn candidates(scenario: &Scenario, finding: &Finding) -> Vec<Remedy> {
     use ExemptionKind::*;
     let explained =
         |changes: &[Change], text: &str| Some(Remedy { text: text.to_owned(), ..remedy(scenario, changes)? });
@@ -47,7 +42,6 @@ pub fn candidates(
         rules.extend([AcksOne, UncleanElection, PowerLoss, WipedDisk].into_iter().filter_map(rule));
     }
     all.extend(rules.iter().filter_map(|(changes, text)| explained(changes, text)));
-    all.extend(without_commands(scenario, steps, found_at));
     all
 }
 
@@ -59,7 +53,10 @@ pub(crate) fn for_invariant(scenario: &Scenario, finding: &Finding, causes: &[Ca
         remedy(scenario, &[Change::Brokers(count), Change::Reassign { topic, count }])
     };
 
-    let mut all = super::outage::for_chain(scenario, causes, Some(scenario.cluster.id), None);
+    // No client waits, and an invariant may allow no time at all, so timers get their least values.
+    let waiter = Waiter { process: "", wait_ms: 0 };
+    let candidates = super::outage::for_chain(scenario, causes, Some(scenario.cluster.id), waiter);
+    let mut all: Vec<Remedy> = candidates.into_iter().map(|candidate| candidate.remedy).collect();
     all.extend(one_more_replica());
     let holds = |remedy: Remedy| Remedy { text: format!("{}, the invariant holds", remedy.text), ..remedy };
     all.into_iter().map(holds).collect()
@@ -153,7 +150,7 @@ pub(super) fn unique_ids(scenario: &Scenario, name: &str) -> Vec<Change> {
     let (mut known, mut changes) = (SortedSet::new(), Vec::new());
     for client in &scenario.clients {
         // An instance id is unique only within its group.
-        let group = super::outage::group_of(client).filter(|_| name == "group.instance.id");
+        let group = group_of(client).filter(|_| name == "group.instance.id");
         if client.config.get(name).is_some_and(|id| client.instances > 1 || !known.insert((group, id))) {
             let value = (client.instances == 1).then(|| client.name.clone());
             changes.push(Change::Set {
@@ -164,16 +161,4 @@ pub(super) fn unique_ids(scenario: &Scenario, name: &str) -> Vec<Change> {
         }
     }
     changes
-}
-
-/// Returns a remedy for each command that has started before the finding, the last one first.
-fn without_commands(scenario: &Scenario, steps: &[StepReport], found_at: f64) -> Vec<Remedy> {
-    // A step that ended after the finding may have started before it.
-    let last = steps.iter().find(|step| step.at_seconds > found_at).map_or(usize::MAX, |step| step.index);
-    let without = |step: &Step| {
-        let settings = vec![format!("step {}: {}", step.index, step.verb.command_line()?)];
-        let Remedy { scenario, .. } = remedy(scenario, &[StepEdit::Remove.of(step)])?;
-        Some(Remedy { text: "leaving out one command".to_owned(), settings, scenario })
-    };
-    scenario.steps.iter().rev().filter(|step| step.index <= last).filter_map(without).collect()
 }

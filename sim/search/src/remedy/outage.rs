@@ -1,184 +1,188 @@
-//! The changes that address the causes of an outage.
+//! The changes that address the causes of an outage, in the order in which they are tried.
 
-use reports::{Cause, CauseKind, OutageReport};
-use scenario::{BROKER_PORT, Client, ClientKind, ClusterId, Scenario, Step, Verb};
+use reports::{Cause, CauseKind, OutageReport, Setting};
+use scenario::{BROKER_PORT, ClusterId, Scenario};
 
-use super::change::{StepEdit, step_name};
-use super::{Change, MIN_ISR, SAFE_REPLICAS, Scope, finding, remedy, replicas};
+use super::change::StepEdit;
+use super::named::{NamedChange, Waiter, members, owner_of, together};
+use super::settings::NewValue;
+use super::{Change, SAFE_REPLICAS, Scope, applied, finding, remedy, replicas};
 use crate::trial::Remedy;
 
-/// Returns the candidate remedies for an outage, the most promising first.
-pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Remedy> {
-    let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
-    for_chain(scenario, outage.causes(), own, outage.root())
+/// The causes that a process avoids if it shuts down in order.
+const AVOIDED_BY_STOP: [CauseKind; 5] = [
+    CauseKind::LeaderSession,
+    CauseKind::FollowerSession,
+    CauseKind::MemberSession,
+    CauseKind::LogRecovery,
+    CauseKind::TransactionTimeout,
+];
+const RECOVERY_THREADS: u32 = 8;
+/// A slow consumer gets up to this many times its instances.
+const MORE_INSTANCES: u32 = 8;
+/// A throttled move gets this fraction of the bandwidth, and retained records this fraction of a disk.
+const QUARTER: u64 = 4;
+/// Kafka's least `segment.bytes`. Retention deletes only whole segments.
+const SMALLEST_SEGMENT: u64 = 1 << 20;
+
+/// A change to try on an outage.
+pub struct Candidate {
+    pub remedy: Remedy,
+    /// The setting of a cause, if this is the experiment on that cause.
+    pub tests: Option<Setting>,
+    /// True if the change raises a limit. If nothing changes, the limit may still be too low.
+    pub raises_limit: bool,
 }
 
-/// Returns the remedies for a chain of causes, those in the cluster `own` first. `origin` is the cause that a report
-/// names, which need not be the end of the chain.
+impl From<Remedy> for Candidate {
+    fn from(remedy: Remedy) -> Candidate {
+        Candidate { remedy, tests: None, raises_limit: false }
+    }
+}
+
+/// Returns the experiments on the settings that the causes of an outage name, and then the other changes.
+pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Candidate> {
+    let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
+    let waiter = Waiter { process: &outage.client, wait_ms: (outage.seconds() * 1e3) as u64 };
+    let mut all = for_chain(scenario, outage.causes(), own, waiter);
+
+    let view = scenario.seen_from(own.unwrap_or(scenario.cluster.id));
+    all.extend(all_timers(&view, outage, waiter).map(Candidate::from));
+    all
+}
+
+/// Returns the candidates for a chain of causes, those in the cluster `own` first.
 pub(super) fn for_chain(
     scenario: &Scenario,
     causes: &[Cause],
     own: Option<ClusterId>,
-    origin: Option<&Cause>,
-) -> Vec<Remedy> {
-    let root = causes.last().and_then(|cause| cause.step.as_ref());
-    let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
-    let mut all = Vec::new();
-    let ends_session = [
-        CauseKind::LeaderSession,
-        CauseKind::FollowerSession,
-        CauseKind::MemberSession,
-        CauseKind::LogRecovery,
-        CauseKind::TransactionTimeout,
-    ];
-    if causes.iter().any(|cause| ends_session.contains(&cause.kind)) {
-        all.extend(edit_root(StepEdit::StopInsteadOfKill));
-    }
-    all.extend(edit_root(StepEdit::AwaitIsr));
+    waiter: Waiter<'_>,
+) -> Vec<Candidate> {
     let mut views: Vec<Scenario> = scenario.clusters().map(|it| scenario.seen_from(it.id)).collect();
     views.sort_by_key(|view| Some(view.cluster.id) != own);
-    for view in &views {
+
+    let root = causes.last().and_then(|cause| cause.step.as_ref());
+    let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
+    let mut others = Vec::new();
+    if causes.iter().any(|cause| AVOIDED_BY_STOP.contains(&cause.kind)) {
+        others.extend(edit_root(StepEdit::StopInsteadOfKill));
+    }
+    others.extend(edit_root(StepEdit::AwaitIsr));
+
+    let mut all = Vec::new();
+    for (position, view) in views.iter().enumerate() {
         // A change near the root removes more of the chain.
-        let rules = causes.iter().rev().map(|cause| (cause, for_cause(view, cause)));
-        for (cause, changes) in rules.chain(causes.iter().map(|cause| (cause, to_default(view, cause)))) {
-            // A step may have set the value, and then only the cause shows it.
-            let is_in_effect = |change: &Change| matches!(change, Change::Set { name, value: Some(value), .. } if setting(cause) == (name, value));
-            all.extend(changes.filter(|it| !it.iter().any(is_in_effect)).and_then(|it| remedy(view, &it)));
+        for cause in causes.iter().rev() {
+            others.extend(without_setting(view, cause, waiter).unwrap_or_default());
+
+            let Some(named) = NamedChange::of(view, cause, waiter) else { continue };
+            let Some(remedy) = together(view, &[&named]) else { continue };
+            if named.is_from_file && position == 0 {
+                let raises_limit = matches!(named.value, NewValue::Larger(_));
+                all.push(Candidate { remedy, tests: Some(named.setting), raises_limit });
+            } else {
+                others.push(remedy);
+            }
         }
     }
-    all.extend(edit_root(StepEdit::KeepSettings));
-
-    // An earlier step may only have made the last one harmful, as the start of a move does the removal of its throttle.
-    let steps = origin.and_then(|cause| cause.step.as_ref()).into_iter().chain(root);
-    for step in steps.filter(|step| is_decision(&scenario.steps, &step.path)) {
-        let text = format!("without {}", step_name(&step.path));
-        let removal = remedy(scenario, &[Change::Step { path: step.path.clone(), edit: StepEdit::Remove }]);
-        all.extend(removal.map(|it| Remedy { text, ..it }));
-    }
+    all.extend(others.into_iter().map(Candidate::from));
     all
 }
 
-/// Returns the name and the value of a cause's setting. Each is empty if there is none.
-fn setting(cause: &Cause) -> (&str, &str) {
-    cause
-        .setting
-        .as_ref()
-        .map(|it| (it.name.as_str(), it.value.as_deref().unwrap_or_default()))
-        .unwrap_or_default()
+/// Shortens the timers of all phases at once. A client that waits for several in turn gains little from one of them.
+fn all_timers(scenario: &Scenario, outage: &OutageReport, waiter: Waiter<'_>) -> Option<Remedy> {
+    let causes = outage.phases.iter().flat_map(|phase| &phase.causes);
+    let named: Vec<NamedChange> =
+        causes.filter_map(|cause| NamedChange::of(scenario, cause, waiter)).collect();
+    let timers: Vec<&NamedChange> =
+        named.iter().filter(|it| matches!(it.value, NewValue::Shorter { .. })).collect();
+    together(scenario, &timers)
 }
 
-/// Returns whether a step is an operator's decision, as opposed to a fault.
-fn is_decision(steps: &[Step], path: &[usize]) -> bool {
-    steps.iter().filter(|step| Some(&step.index) == path.first()).any(|step| match &step.verb {
-        Verb::Repeat(repeat) => is_decision(&repeat.steps, &path[1..]),
-        verb => matches!(verb, Verb::Command(_) | Verb::Stop(..)),
-    })
-}
+/// Returns the remedies for a cause that no other value of its own setting removes.
+fn without_setting(scenario: &Scenario, cause: &Cause, waiter: Waiter<'_>) -> Option<Vec<Remedy>> {
+    let owner = owner_of(scenario, cause, waiter);
+    let client = owner.map(|owner| Scope::Client(owner.name.clone()));
+    let in_any_step =
+        |edit: StepEdit| -> Vec<Change> { scenario.steps.iter().map(|step| edit.of(step)).collect() };
 
-fn for_cause(scenario: &Scenario, cause: &Cause) -> Option<Vec<Change>> {
-    let ((name, value), actor) = (setting(cause), cause.actor.as_deref().unwrap_or_default());
-    let number = value.parse::<u64>().ok();
-    let times = |factor: u64| number.map(|it| it.saturating_mul(factor).min(i32::MAX as u64));
-    let owner = scenario.clients.iter().find(|client| client.processes().iter().any(|name| name == actor));
-    let scope_of = |client: &Client| Scope::Client(client.name.clone());
-    let (nodes, topic, client) = (Scope::Nodes, Scope::Topic(actor.to_owned()), owner.map(scope_of));
-    let in_group = |name: &str, value: &str| {
-        let group = group_of(owner?)?;
-        let members = scenario.clients.iter().filter(|client| group_of(client) == Some(group));
-        Some(members.map(|client| scope_of(client).set(name, value)).collect())
-    };
-    let (host, partitions) = (&scenario.cluster.host, scenario.topics.iter().map(|it| it.partitions as u32));
-    Some(match (cause.kind, name) {
-        (CauseKind::LeaderSession | CauseKind::FollowerSession | CauseKind::OldSession, _) => {
-            vec![nodes.set(name, 3000), nodes.set("broker.heartbeat.interval.ms", 500)]
+    let changes = match cause.kind {
+        CauseKind::OnlyReplica | CauseKind::BelowMinIsr => {
+            return other_replicas(scenario, cause.actor.as_ref()?);
         }
-        (CauseKind::NoQuorum, _) => vec![Change::Controllers(SAFE_REPLICAS)],
-        (CauseKind::FollowerLag, _) => vec![nodes.set(name, 5000)],
-        (CauseKind::InitialRebalanceDelay, _) => vec![nodes.set(name, 0)],
-        (CauseKind::LogRecovery, _) => vec![nodes.set("num.recovery.threads.per.data.dir", 8)],
-        (CauseKind::NoTopic, "auto.create.topics.enable") => vec![nodes.set(name, true)],
-        (CauseKind::Recreated, "auto.create.topics.enable") => vec![nodes.set(name, false)],
-        // The topic does not exist yet, so the setting still counts.
-        (CauseKind::TooFewBrokers, _) => {
-            vec![nodes.set(name, number?.min(scenario.cluster.initial_brokers().len() as u64))]
+        CauseKind::DiskFull => return Some(vec![retention_within_disk(scenario)?]),
+        CauseKind::NoQuorum => vec![Change::Controllers(SAFE_REPLICAS)],
+        CauseKind::TooFewBrokers => vec![Change::Brokers(cause.setting.as_ref()?.number()?)],
+        CauseKind::LogRecovery => {
+            vec![Scope::Nodes.set("num.recovery.threads.per.data.dir", RECOVERY_THREADS)]
         }
-        (CauseKind::OnlyReplica | CauseKind::BelowMinIsr, _) => {
-            let count = SAFE_REPLICAS.max(replicas(scenario, actor)? + 1);
-            vec![Change::Reassign { topic: actor.to_owned(), count }]
+        CauseKind::FollowerRead => vec![Scope::Nodes.unset("replica.selector.class")],
+        CauseKind::WrongAddress => vec![Scope::Nodes.unset("advertised.listeners")],
+        CauseKind::Reassignment => {
+            in_any_step(StepEdit::Throttle(scenario.cluster.host.bandwidth? / QUARTER))
         }
-        (CauseKind::MemberSession, "session.timeout.ms") => in_group(name, "10000")?,
-        (CauseKind::MemberBusy, _) => in_group("group.protocol", "consumer")?,
-        (CauseKind::PollInterval, _) => in_group(name, &times(10)?.to_string())?,
-        (CauseKind::LongPoll, "max.poll.records") => in_group(name, "1")?,
-        (CauseKind::FirstPosition, "auto.offset.reset") => in_group(name, "earliest")?,
-        (CauseKind::TransactionTimeout, _) => vec![client?.set(name, (number? / 10).max(10_000))],
-        (CauseKind::TransactionTimedOut, _) => vec![client?.set(name, 900_000)],
-        (CauseKind::NoResponse, _) => vec![client?.set(name, 5000)],
-        (CauseKind::IdleTimeout, _) => {
-            vec![client?.set("connections.max.idle.ms", wire::duration::parse(value)?.as_millis() / 2)]
+        CauseKind::ClusterId => in_any_step(StepEdit::KeepClusterId),
+        CauseKind::InvalidTimestamp | CauseKind::OldTimestamps => {
+            vec![Scope::Topic(cause.actor.clone()?).set("message.timestamp.type", "LogAppendTime")]
         }
-        (CauseKind::RequestTooLarge, _) => vec![client?.set(name, times(16)?)],
-        (CauseKind::TooLarge, _) => vec![topic.set(name, times(16)?)],
-        (CauseKind::Retention, _) => vec![topic.set(name, number?.checked_mul(100)?)],
-        (CauseKind::InvalidTimestamp | CauseKind::OldTimestamps, _) => {
-            vec![topic.set("message.timestamp.type", "LogAppendTime")]
+        CauseKind::IdleTimeout => {
+            let timeout = wire::duration::parse(cause.setting.as_ref()?.value.as_ref()?)?;
+            vec![client?.set("connections.max.idle.ms", timeout.as_millis() / 2)]
         }
-        (CauseKind::Reassignment, _) => {
-            let edit = StepEdit::Throttle(host.bandwidth? / 4);
-            scenario.steps.iter().map(|step| edit.of(step)).collect()
+        CauseKind::NoSuchBroker | CauseKind::NoBootstrap | CauseKind::OldAddress
+            if owner?.config.contains_key("bootstrap.servers") =>
+        {
+            let brokers = scenario.cluster.nodes.iter().filter(|node| node.broker);
+            let names: Vec<String> = brokers.map(|node| format!("{}:{BROKER_PORT}", node.name)).collect();
+            vec![client?.set("bootstrap.servers", names.join(","))]
         }
-        // All replicas together then fill at most half of a disk.
-        (CauseKind::DiskFull, _) => vec![
-            nodes.set("log.retention.bytes", (host.disk? / 4).checked_div(partitions.sum::<u32>().into())?),
-            nodes.set("log.segment.bytes", 1 << 20),
-            nodes.set("log.retention.check.interval.ms", 1000),
-            nodes.set("log.segment.delete.delay.ms", 0),
-        ],
-        (CauseKind::TooSlow, _) => {
-            let count = partitions.max()?.min(owner?.instances * 8);
+        CauseKind::MemberBusy => {
+            members(scenario, owner?).iter().map(|member| member.set("group.protocol", "consumer")).collect()
+        }
+        CauseKind::TooSlow => {
+            let partitions = scenario.topics.iter().map(|topic| topic.partitions as u32).max()?;
+            let count = partitions.min(owner?.instances * MORE_INSTANCES);
             vec![Change::Instances { client: owner?.name.clone(), count }]
         }
-        (_, "group.instance.id") => finding::unique_ids(scenario, name),
+        CauseKind::FatalRecord => vec![Change::SkipFatalRecords { client: owner?.name.clone() }],
+        CauseKind::SameInstanceId => finding::unique_ids(scenario, "group.instance.id"),
         // Unlike an instance id, this one cannot be left out.
-        (_, "transactional.id")
-            if scenario.clients.iter().all(|it| it.instances == 1 || !it.config.contains_key(name)) =>
+        CauseKind::SameTransactionalId
+            if scenario
+                .clients
+                .iter()
+                .all(|it| it.instances == 1 || !it.config.contains_key("transactional.id")) =>
         {
-            finding::unique_ids(scenario, name)
+            finding::unique_ids(scenario, "transactional.id")
         }
         _ => return None,
-    })
-}
-
-pub(super) fn group_of(client: &Client) -> Option<&String> {
-    match &client.kind {
-        ClientKind::Consumer { group, .. } => group.as_ref(),
-        ClientKind::Transactional { group, .. } => Some(group),
-        _ => None,
-    }
-}
-
-/// Gives the setting of a cause Apache Kafka's default, wherever the scenario sets it.
-fn to_default(scenario: &Scenario, cause: &Cause) -> Option<Vec<Change>> {
-    let (name, value) = setting(cause);
-    // These defaults would trade the outage for a risk of losing messages. No setting adds a replica to a topic.
-    if matches!(name, MIN_ISR | "auto.offset.reset" | "flush.messages")
-        || cause.kind == CauseKind::OnlyReplica
-    {
-        return None;
-    }
-    let cluster = &scenario.cluster;
-    let nodes =
-        cluster.nodes.iter().map(|it| &it.config).chain([&cluster.config]).map(|it| (Scope::Nodes, it));
-    let topics = scenario.topics.iter().map(|it| (Scope::Topic(it.name.clone()), &it.config));
-    let clients = scenario.local_clients().map(|it| (Scope::Client(it.name.clone()), &it.config));
-    let places =
-        nodes.chain(topics).chain(clients).filter(|(_, it)| it.get(name).is_some_and(|it| it == value));
-    let brokers = cluster.nodes.iter().filter(|it| it.broker).map(|it| format!("{}:{BROKER_PORT}", it.name));
-    let change = |scope: Scope| match scope.kafka_default(name) {
-        _ if name == "bootstrap.servers" => Some(scope.set(name, Vec::from_iter(brokers.clone()).join(","))),
-        Some(default) => Some(scope.set(name, default)),
-        // A scenario fills in what a client lacks, such as its login, and Apache Kafka does not.
-        None => (scope == Scope::Nodes).then(|| Change::Set { scope, name: name.to_owned(), value: None }),
     };
-    places.map(|(scope, _)| change(scope)).collect()
+    Some(vec![remedy(scenario, &changes)?])
+}
+
+/// Spreads the replicas of a topic over the racks, which takes no more disks, or else adds replicas.
+fn other_replicas(scenario: &Scenario, topic: &str) -> Option<Vec<Remedy>> {
+    let old = replicas(scenario, topic)?;
+    let reassign = |count| remedy(scenario, &[Change::Reassign { topic: topic.to_owned(), count }]);
+    Some([old, SAFE_REPLICAS.max(old + 1)].into_iter().filter_map(reassign).collect())
+}
+
+/// Limits every partition so that all of them fit on one disk, and makes retention act at once.
+fn retention_within_disk(scenario: &Scenario) -> Option<Remedy> {
+    const PROMPT_MS: u64 = 1000;
+    let partitions: u64 = scenario.topics.iter().map(|topic| topic.partitions as u64).sum();
+    let share = (scenario.cluster.host.disk? / QUARTER).checked_div(partitions)?;
+
+    let mut changes = Vec::new();
+    for topic in &scenario.topics {
+        let scope = Scope::Topic(topic.name.clone());
+        let limits = [
+            ("retention.bytes", share),
+            ("segment.bytes", SMALLEST_SEGMENT),
+            ("file.delete.delay.ms", PROMPT_MS),
+        ];
+        changes.extend(limits.into_iter().filter_map(|(name, limit)| scope.at_most(scenario, name, limit)));
+    }
+    changes.extend(Scope::Nodes.at_most(scenario, "log.retention.check.interval.ms", PROMPT_MS));
+    applied(scenario, &changes, vec!["records are deleted sooner, so a consumer that lags can miss them"])
 }
