@@ -148,6 +148,7 @@ check hundred-brokers 30 "packaged valgrind time" "
 job nightly tests
 check tests-full 120 "" "PROPTEST_CASES=2000 PROPERTY_DRAWS=300 FULL_SWEEPS=1 $all_tests"
 check counts 45 "" "COUNT_DRAWS=1000000..1002000 $all_tests reports_agree_with_the_judge"
+check waits 45 "" "COUNT_DRAWS=2001000..2003000 $all_tests reports_agree_with_the_judge"
 check invariants 45 "" "INVARIANT_DRAWS=2000 $all_tests invariants_agree_with_the_film"
 check mutants 90 "" "MUTANTS_SHOWN=20 FULL_SWEEPS=1 $all_tests unrelated"
 check node-kills 90 "" "KILLS=1000 $all_tests kills::"

@@ -41,6 +41,8 @@ pub struct Clients {
     pub unfinished: Vec<Processing>,
     /// The time at which each process first had a position in a partition.
     pub first_positions: BTreeMap<(String, TopicPartition), SimTime>,
+    /// Each position that a poll or a reset has given a process, in order.
+    pub positions: Vec<(String, TopicPartition, i64)>,
     /// The highest position that the mirror has ever had on its source, in any topic of that name.
     pub mirror_positions: BTreeMap<TopicPartition, i64>,
 }
@@ -73,7 +75,8 @@ impl Clients {
                     self.acknowledged.push(message.expect("a commit follows all acknowledgements"));
                 }
             }
-            ClientEvent::PositionReset { partition, .. } => {
+            ClientEvent::PositionReset { partition, to, .. } => {
+                self.positions.push((process.to_owned(), partition.clone(), *to));
                 self.first_positions.entry((process.to_owned(), partition.clone())).or_insert(world.now());
             }
             ClientEvent::Polled(polled) => self.on_poll(logs, process, polled),
@@ -91,6 +94,10 @@ impl Clients {
     }
 
     fn on_poll(&mut self, logs: &Logs, process: &str, polled: &Polled) {
+        if let Some(last) = polled.records.last() {
+            self.positions.push((process.to_owned(), polled.partition.clone(), last.offset + 1));
+        }
+
         let records =
             polled.by_epoch().flat_map(|(epoch, records)| records.iter().map(move |it| (epoch, it)));
         for (count, (epoch, record)) in (1..).zip(records) {

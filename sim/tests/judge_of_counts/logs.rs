@@ -25,12 +25,12 @@ pub struct Stored {
     pub partition: TopicPartition,
     pub topic_id: Uuid,
     pub offset: i64,
-    leader_epoch: i32,
+    pub leader_epoch: i32,
     /// Without its padding, such as `shop-12`.
     pub value: String,
     key: Option<Vec<u8>>,
     /// The producer id, if the record belongs to a transaction or ends one.
-    transaction_of: Option<i64>,
+    pub transaction_of: Option<i64>,
     /// The outcome that a transaction's marker records. `None` for a data record.
     marker: Option<Visibility>,
     /// What the next marker of the record's producer said, in the last leader's log that had the record.
@@ -276,11 +276,14 @@ impl Logs {
         record.left_at.into_iter().chain(self.deleted_topics.get(&record.topic_id).copied()).min()
     }
 
+    pub fn is_topic_deleted(&self, record: &Stored) -> bool {
+        self.deleted_topics.contains_key(&record.topic_id)
+    }
+
     /// Returns true if a record's topic was deleted, or its log now starts above it.
     pub fn is_cut_off(&self, record: &Stored) -> bool {
         let leader = self.leaders.get(&record.partition_id());
-        self.deleted_topics.contains_key(&record.topic_id)
-            || leader.is_some_and(|it| record.offset < it.log_start)
+        self.is_topic_deleted(record) || leader.is_some_and(|it| record.offset < it.log_start)
     }
 
     /// Returns true if the topic to which a message was sent at this time is deleted, and no later one can have got it.

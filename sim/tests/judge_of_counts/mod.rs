@@ -2,9 +2,11 @@
 //!
 //! It shares no code with the checkers or the observer. `logs` reads the brokers' files and keeps every record, and
 //! `clients` keeps every acknowledgement and poll. `truth` and `states` count them one by one, and say what they cannot decide.
+//! `waits` does the same for sends, latencies and outages.
 //! The numbers of the JSON report must agree, for each scenario that `generator` draws.
 //!
-//! `COUNT_DRAWS` is the number of draws, or a range such as `17..18`. The totals are printed with `--nocapture`.
+//! `COUNT_DRAWS` is a range of draws such as `17..18`, or their number. A range from 0 also gets half as many draws in
+//! which clients wait. The totals are printed with `--nocapture`.
 
 mod clients;
 mod generator;
@@ -13,9 +15,9 @@ mod regressions;
 mod reported;
 mod states;
 mod truth;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
@@ -27,16 +29,17 @@ use wire::TopicPartition;
 use world::{ProcEvent, SimEvent, SimEventKind, SimTime, World};
 
 use clients::Clients;
-use generator::Plan;
+use generator::{FIRST_WAITING_DRAW, Plan};
 use logs::Logs;
 use reported::Reported;
 use truth::{Doubt, Evidence, Key, Truth};
+use waits::Journal;
 
-const DEFAULT_DRAWS: Range<u64> = 0..128;
+const DEFAULT_DRAWS: u64 = 128;
 const FULL_DRAWS: u64 = 2_000;
 
 /// Each of these must be above 0 for certain in [`MIN_OCCURRENCES`] draws, or the generator has stopped reaching it.
-const MUST_OCCUR: [&str; 13] = [
+const MUST_OCCUR: [&str; 24] = [
     "ledger.present",
     "ledger.lost",
     "ledger.removed.retention",
@@ -50,6 +53,17 @@ const MUST_OCCUR: [&str; 13] = [
     "mirror.copied",
     "mirror.behind",
     "mirror.duplicated",
+    "clients.failed",
+    "clients.indefinite",
+    "sends of a killed producer",
+    "sends behind a blocked one",
+    "quantiles of latency",
+    "producer.outage.stalled",
+    "producer.outage.refused",
+    "consumer.outage.stalled",
+    "consumer.outage.behind",
+    "bounds on longest_outage",
+    "missed without a commit",
 ];
 
 const MIN_OCCURRENCES: usize = 2;
@@ -62,6 +76,7 @@ const MIN_DECIDED_PERCENT: usize = 85;
 struct Witness {
     logs: Logs,
     clients: Clients,
+    journal: Journal,
     committed: BTreeMap<String, BTreeMap<TopicPartition, i64>>,
     final_read_at: Option<SimTime>,
 }
@@ -80,6 +95,7 @@ impl Witness {
             SimEventKind::Proc(change) if change.ends_client() => self.clients.on_exit(name, event.at),
             _ => {}
         }
+        self.journal.on_event(world, &self.logs, proc, event);
     }
 
     fn finish(&mut self, world: &World, groups: &[&str]) {
@@ -110,24 +126,51 @@ impl Script for Watch {
             Some(Arc::new(move |world, event| witness.lock().unwrap().on_event(world, event)));
     }
 
-    fn after_run(&mut self, _: &ScenarioRunner, world: &World) {
-        self.witness.lock().unwrap().finish(world, &self.groups);
+    fn add_steps(&mut self, _: &mut ScenarioRunner, world: &World) -> bool {
+        self.witness.lock().unwrap().journal.end_steps(world.now());
+        false
+    }
+
+    fn after_run(&mut self, runner: &ScenarioRunner, world: &World) {
+        let mut witness = self.witness.lock().unwrap();
+        witness.finish(world, &self.groups);
+        witness.journal.finish(runner.observer.origin, world.now());
     }
 }
 
-/// Runs a scenario. Returns its JSON report, and the right counts.
-fn run(plan: &Plan, seed: u64) -> Result<(Value, Truth), String> {
-    let file = scenario::parse(Path::new("draw.json"), plan.document.to_string());
+/// Runs a scenario, and returns its JSON report.
+fn run(document: &Value, options: &RunOptions) -> Result<Value, String> {
+    let file = scenario::parse(Path::new("draw.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
+    let outcome = runner::run(&scenario, options).map_err(|error| error.to_string())?;
+    Ok(reports::json::document(&outcome.report))
+}
+
+fn run_and_judge(plan: &Plan, seed: u64) -> Result<Judgement, String> {
     let witness = Arc::new(Mutex::new(Witness::default()));
     let watch =
         Watch { witness: witness.clone(), groups: plan.groups.iter().map(|group| group.name).collect() };
     let options = RunOptions { script: Some(Arc::new(Mutex::new(watch))), ..RunOptions::of_seed(seed) };
-    let outcome = runner::run(&scenario, &options).map_err(|error| error.to_string())?;
+    let report = run(&plan.document, &options)?;
 
-    let Witness { logs, clients, committed, final_read_at } = &*witness.lock().unwrap();
+    let Witness { logs, clients, journal, committed, final_read_at } = &*witness.lock().unwrap();
     let truth = Truth::of(&Evidence { plan, logs, clients, committed, final_read_at: *final_read_at });
-    Ok((reports::json::document(&outcome.report), truth))
+    let mut judgement = Judgement::of(plan, &report, &truth);
+    judgement.add_waits(plan, &report, journal, logs);
+
+    // An expectation also measures outages that are still going on. That takes a second run, so only some draws have it.
+    if seed >= FIRST_WAITING_DRAW
+        && let Some(bounds) = waits::bounds(plan, journal)
+    {
+        judgement.count("bounds on longest_outage", bounds.len() as u64);
+        let mut bounded = plan.document.clone();
+        bounded["steps"].as_array_mut().unwrap().extend(bounds);
+        let second = run(&bounded, &RunOptions::of_seed(seed))?;
+        if second["why"] != report["why"] {
+            judgement.errors.push(("longest_outage".to_owned(), second["why"].to_string()));
+        }
+    }
+    Ok(judgement)
 }
 
 /// The result of one draw.
@@ -136,13 +179,19 @@ struct Judgement {
     /// The kind of each wrong number, and a line about it.
     errors: Vec<(String, String)>,
     doubts: BTreeSet<Doubt>,
-    /// The kinds of numbers that are above 0 for certain.
-    occurred: BTreeSet<String>,
+    /// How many there are for certain of each kind of thing, if any.
+    occurred: BTreeMap<String, u64>,
     numbers: usize,
     decided: usize,
 }
 
 impl Judgement {
+    fn count(&mut self, kind: &str, count: u64) {
+        if count > 0 {
+            *self.occurred.entry(kind.to_owned()).or_default() += count;
+        }
+    }
+
     fn of(plan: &Plan, report: &Value, truth: &Truth) -> Judgement {
         let reported = Reported::of(report);
         let partitions = report["partitions"].as_object().unwrap();
@@ -155,7 +204,12 @@ impl Judgement {
             judgement.numbers += 1;
             judgement.decided += usize::from(count.doubts.is_empty());
             judgement.doubts.extend(&count.doubts);
-            judgement.occurred.extend((count.certain > 0).then(|| kind.clone()));
+            if subject != "total" {
+                judgement.count(kind, count.certain);
+            }
+            if kind == "group.missed" && plan.never_commits() {
+                judgement.count("missed without a commit", count.certain);
+            }
 
             match reported.number(kind, subject) {
                 Some(number) if !range.contains(&number) => {
@@ -208,8 +262,8 @@ impl Judgement {
 /// Judges a draw, whose number is also its seed. Prints it if it is rejected.
 fn judge(number: u64) -> Judgement {
     let plan = generator::draw(number);
-    let judgement = match run(&plan, number) {
-        Ok((report, truth)) => Judgement::of(&plan, &report, &truth),
+    let judgement = match run_and_judge(&plan, number) {
+        Ok(judgement) => judgement,
         Err(error) => Judgement { errors: vec![("no report".to_owned(), error)], ..Judgement::default() },
     };
 
@@ -222,8 +276,10 @@ fn judge(number: u64) -> Judgement {
     judgement
 }
 
-fn numbers() -> Range<u64> {
-    crate::judged_draws::selected("COUNT_DRAWS", DEFAULT_DRAWS.end, FULL_DRAWS)
+fn numbers() -> Vec<u64> {
+    let selected = crate::judged_draws::selected("COUNT_DRAWS", DEFAULT_DRAWS, FULL_DRAWS);
+    let waiting = if selected.start == 0 { selected.end / 2 } else { 0 };
+    selected.chain(FIRST_WAITING_DRAW..FIRST_WAITING_DRAW + waiting).collect()
 }
 
 /// Returns in how many of the sets each item is.
@@ -239,13 +295,14 @@ fn reports_agree_with_the_judge() {
     let judgements: Vec<Judgement> = numbers().into_par_iter().map(judge).collect();
 
     let rejected: Vec<u64> = numbers()
+        .into_iter()
         .zip(&judgements)
         .filter(|(_, it)| !it.errors.is_empty())
         .map(|(number, _)| number)
         .collect();
     let errors = tally(judgements.iter().map(|it| it.errors.iter().map(|(kind, _)| kind).collect()));
     let doubts = tally(judgements.iter().map(|it| it.doubts.clone()));
-    let occurred = tally(judgements.iter().map(|it| it.occurred.clone()));
+    let occurred = tally(judgements.iter().map(|it| it.occurred.keys().cloned().collect::<BTreeSet<_>>()));
     let with_doubt = judgements.iter().filter(|it| !it.doubts.is_empty()).count();
     let all: usize = judgements.iter().map(|it| it.numbers).sum();
     let decided: usize = judgements.iter().map(|it| it.decided).sum();
@@ -255,10 +312,14 @@ fn reports_agree_with_the_judge() {
     );
     eprintln!("{} draws are rejected: {errors:#?}", rejected.len());
     eprintln!("{with_doubt} draws have an undecided number: {doubts:#?}");
-    eprintln!("draws in which a number is above 0: {occurred:#?}");
+    for (kind, draws) in &occurred {
+        let total: u64 = judgements.iter().filter_map(|it| it.occurred.get(kind)).sum();
+        eprintln!("judged {kind}: {total} in {draws} draws");
+    }
+    eprintln!("not judged: {}", waits::NOT_JUDGED);
 
     // A short range of draws serves to repeat a rejection, and need not reach everything.
-    if numbers().start == 0 && numbers().end >= DEFAULT_DRAWS.end {
+    if numbers().contains(&0) && numbers().contains(&(DEFAULT_DRAWS - 1)) {
         let is_rare = |kind: &&str| occurred.get(*kind).is_none_or(|draws| *draws < MIN_OCCURRENCES);
         let rare: Vec<&str> = MUST_OCCUR.into_iter().filter(is_rare).collect();
         assert!(rare.is_empty(), "too few draws have {rare:?}");

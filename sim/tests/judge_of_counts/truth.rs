@@ -45,6 +45,11 @@ pub enum Doubt {
     MirrorPosition,
     /// The mirror ended before a copy was acknowledged, and that copy is gone.
     UnacknowledgedCopy,
+    /// A killed producer's message is on no disk, but was rejected with an error that can also follow an append. It may
+    /// count as failed or as indefinite.
+    RejectedAttempt,
+    /// A late message has never left its producer, so no event shows its partition. Its outage may name further ones.
+    NoPartition,
 }
 
 /// The kind of a number, such as `ledger.lost`, and whom it is about.
@@ -167,6 +172,12 @@ impl Truth {
 
         let logs = evidence.logs;
         let committed = evidence.committed.get(group.name);
+        // A group that has committed nothing goes on from wherever its consumer is.
+        let next_offset = |partition: &TopicPartition| {
+            let mut positions = evidence.clients.positions.iter();
+            let latest = positions.rfind(|(process, at, _)| is_member(process) && at == partition);
+            committed.and_then(|it| it.get(partition)).or(latest.map(|(.., offset)| offset)).copied()
+        };
         let is_being_processed = |id: RecordId| {
             evidence.clients.unfinished.iter().any(|it| it.record == id && is_member(&it.process))
         };
@@ -177,8 +188,7 @@ impl Truth {
                 Visibility::Aborted => continue,
                 Visibility::Open => Some(Doubt::OpenTransaction),
             };
-            let is_passed =
-                committed.and_then(|it| it.get(&record.partition)).is_some_and(|it| record.offset < *it);
+            let is_passed = next_offset(&record.partition).is_some_and(|next| record.offset < next);
             // A group's account of a partition begins with its first position there.
             let began = evidence
                 .clients

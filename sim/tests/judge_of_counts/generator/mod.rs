@@ -3,6 +3,8 @@
 //! A scenario is a few episodes, each of which begins and ends with all processes running. One episode may happen in the
 //! middle of another: for example, a topic is created again while its consumer is paused.
 
+mod waiting;
+
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use serde_json::{Value, json};
@@ -20,6 +22,8 @@ const GROUP: &str = "billing";
 
 /// From this number on, draws have more elections, disk faults and removals, which meet more often.
 pub const FIRST_HARSH_DRAW: u64 = 1_000_000;
+/// From this number on, draws are those of [`waiting`].
+pub const FIRST_WAITING_DRAW: u64 = 2_000_000;
 
 /// Long enough for the controller to fence a broker, and for a leader to shrink its ISR.
 const UNTIL_NOTICED: &str = "2s";
@@ -36,6 +40,12 @@ pub struct Plan {
     pub groups: Vec<GroupPlan>,
     pub has_mirror: bool,
     pub has_compaction: bool,
+}
+
+impl Plan {
+    pub fn never_commits(&self) -> bool {
+        self.document["clients"][CONSUMER]["consumer"]["commit"] == "none"
+    }
 }
 
 /// A drawn topic. Its replicas are on the brokers 1 and 2, so that broker 3 keeps the coordinators' data.
@@ -60,12 +70,16 @@ pub fn draw(number: u64) -> Plan {
     let random = ChaCha8Rng::seed_from_u64(number);
     let mut generator = Generator {
         random,
-        is_harsh: number >= FIRST_HARSH_DRAW,
+        is_harsh: (FIRST_HARSH_DRAW..FIRST_WAITING_DRAW).contains(&number),
         has_mirror: false,
         has_copier: false,
         topics: Vec::new(),
         commands: 0,
     };
+    if number >= FIRST_WAITING_DRAW {
+        return generator.waiting_plan();
+    }
+
     generator.has_mirror = generator.one_in(5);
     generator.has_copier = !generator.has_mirror && generator.sometimes();
     generator.plan()
@@ -334,7 +348,7 @@ impl Generator {
     }
 
     fn recreation(&mut self, topic: &Topic) -> Vec<Value> {
-        let assignment = ["1:2", "2:1"][..topic.partitions].join(",");
+        let assignment = ["1:2", "2:1", "1:2"][..topic.partitions].join(",");
         let mut create =
             format!("kafka-topics --create --topic {} --replica-assignment {assignment}", topic.name);
         for (name, value) in topic.config.as_object().unwrap() {
@@ -429,7 +443,7 @@ impl Generator {
 
 impl Topic {
     fn declaration(&self) -> Value {
-        let assignment = &[[1, 2], [2, 1]][..self.partitions];
+        let assignment = &[[1, 2], [2, 1], [1, 2]][..self.partitions];
         json!({ "name": self.name, "assignment": assignment, "config": self.config })
     }
 }

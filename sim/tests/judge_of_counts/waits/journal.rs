@@ -1,0 +1,127 @@
+//! The events from which the waits of a run follow, in their order.
+
+use broker_core::event::Event;
+use client::{ClientEvent, Process};
+use wire::TopicPartition;
+use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
+
+use crate::judge_of_counts::logs::Logs;
+
+pub enum Fact {
+    Client(ClientEvent),
+    Process(ProcEvent),
+    /// The producer is blocked in `send` at the change of its process that follows.
+    Blocked,
+    Appended(Appended),
+    Aborted {
+        partition: TopicPartition,
+        producer_id: i64,
+    },
+    NewLeader {
+        partition: TopicPartition,
+        epoch: i32,
+        log_end: i64,
+    },
+    TopicDeleted(String),
+}
+
+/// A data record that the latest leader of its partition has appended.
+pub struct Appended {
+    pub partition: TopicPartition,
+    pub offset: i64,
+    pub epoch: i32,
+    pub transaction_of: Option<i64>,
+}
+
+pub struct Entry {
+    pub at: SimTime,
+    pub process: String,
+    pub fact: Fact,
+}
+
+/// The journal up to a moment.
+#[derive(Clone, Copy)]
+pub struct Past<'a> {
+    pub entries: &'a [Entry],
+    pub now: SimTime,
+}
+
+#[derive(Default)]
+pub struct Journal {
+    entries: Vec<Entry>,
+    /// The time 0 of the report.
+    pub origin: SimTime,
+    /// The number of entries and the time at the end of the last step, unless a step has failed.
+    last_step: Option<(usize, SimTime)>,
+    end: SimTime,
+}
+
+impl Journal {
+    /// Records an event that `logs` has already seen.
+    pub fn on_event(&mut self, world: &World, logs: &Logs, proc: ProcId, event: &SimEvent) {
+        let facts = match &event.kind {
+            SimEventKind::Client(event) => vec![Fact::Client(event.clone())],
+            SimEventKind::Node(event) => facts_of_node(logs, event),
+            SimEventKind::Proc(change) => {
+                let is_blocked =
+                    matches!(world.client(proc), Some(Process::Producer(it)) if it.producer().is_blocked());
+                is_blocked
+                    .then_some(Fact::Blocked)
+                    .into_iter()
+                    .chain([Fact::Process(change.clone())])
+                    .collect()
+            }
+            _ => Vec::new(),
+        };
+        for fact in facts {
+            self.entries.push(Entry { at: event.at, process: world.name(proc).to_owned(), fact });
+        }
+    }
+
+    pub fn end_steps(&mut self, now: SimTime) {
+        self.last_step = Some((self.entries.len(), now));
+    }
+
+    pub fn finish(&mut self, origin: SimTime, now: SimTime) {
+        self.origin = origin;
+        self.end = now;
+    }
+
+    pub fn whole_run(&self) -> Past<'_> {
+        Past { entries: &self.entries, now: self.end }
+    }
+
+    pub fn steps(&self) -> Option<Past<'_>> {
+        self.last_step.map(|(count, now)| Past { entries: &self.entries[..count], now })
+    }
+}
+
+fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
+    match event {
+        Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, as_leader: true, .. } => {
+            let offsets = *base_offset..*log_end_offset;
+            let records = logs.of_topic(&partition.topic).map(|(_, record)| record);
+            records
+                .filter(|it| {
+                    offsets.contains(&it.offset) && it.leader_epoch == *epoch && it.partition == *partition
+                })
+                .filter(|it| !logs.has_later_leader(it) && !logs.is_topic_deleted(it))
+                .map(|it| Appended {
+                    partition: partition.clone(),
+                    offset: it.offset,
+                    epoch: *epoch,
+                    transaction_of: it.transaction_of,
+                })
+                .map(Fact::Appended)
+                .collect()
+        }
+        Event::TransactionMarkerAppended { partition, producer_id, commit: false, .. } => {
+            vec![Fact::Aborted { partition: partition.clone(), producer_id: *producer_id }]
+        }
+        Event::BecameLeader { partition, epoch, start_offset, .. } => {
+            vec![Fact::NewLeader { partition: partition.clone(), epoch: *epoch, log_end: *start_offset }]
+        }
+        Event::TopicDeleted { topic, .. } => vec![Fact::TopicDeleted(topic.to_string())],
+        _ => Vec::new(),
+    }
+}

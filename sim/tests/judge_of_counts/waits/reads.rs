@@ -1,0 +1,258 @@
+//! One record for each message that waits for a reader, which is a group or a consumer without a group.
+//!
+//! Nothing is kept up to date here. Each question is answered by a search of the journal, and a moment is an index into it.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use client::ClientEvent;
+use client::event::Polled;
+use serde_json::Value;
+use wire::TopicPartition;
+use wire::sans_io::Nanos;
+use world::{ProcEvent, SimTime};
+
+use super::journal::{Appended, Entry, Fact, Past};
+use super::outage::{LATE, Outage, union};
+
+/// A message is late after this time even if its consumer is busy with others.
+const BEHIND: Nanos = Nanos::from_secs(5);
+
+/// The time in which the rebalances of a new group are no outage.
+const FIRST_REBALANCES: Nanos = Nanos::from_secs(12);
+
+struct Wait<'a> {
+    message: &'a Appended,
+    began: usize,
+    ended: usize,
+}
+
+pub struct Reader<'a> {
+    consumer: &'a Value,
+    /// The entries about the logs and about the reader's own processes.
+    entries: Vec<&'a Entry>,
+    now: SimTime,
+}
+
+impl<'a> Reader<'a> {
+    /// Follows all instances of the consumer with this name and declaration.
+    pub fn of(name: &str, consumer: &'a Value, past: Past<'a>) -> Reader<'a> {
+        let is_relevant = |entry: &&Entry| match entry.fact {
+            Fact::Client(_) | Fact::Process(_) | Fact::Blocked => {
+                entry.process.split('.').next() == Some(name)
+            }
+            _ => true,
+        };
+        Reader { consumer, entries: past.entries.iter().filter(is_relevant).collect(), now: past.now }
+    }
+
+    pub fn outages(&self) -> Vec<Outage> {
+        self.lives().iter().flat_map(|life| self.outages_in(life)).collect()
+    }
+
+    fn outages_in(&self, life: &Range<usize>) -> Vec<Outage> {
+        let settled = self.end_of_first_rebalances();
+        let waits: Vec<Wait<'_>> =
+            (0..life.end).filter_map(|moment| self.wait_of(moment, life, settled)).collect();
+        let stalls: Vec<&Wait<'_>> = waits.iter().filter(|wait| self.ends_stall(wait, &waits)).collect();
+
+        let mut late = Vec::new();
+        for wait in &waits {
+            let Appended { partition, offset, .. } = wait.message;
+            let is_stalled = stalls.iter().any(|stall| {
+                stall.message.partition == *partition && wait.began < stall.ended && stall.ended <= wait.ended
+            });
+            let from = self.time(wait.began);
+            let until = self.time(wait.ended);
+            if until - from < if is_stalled { LATE } else { BEHIND } {
+                continue;
+            }
+
+            // A consumer that is behind has caught up only when it has processed the message's poll.
+            let poll = self.poll(wait.ended);
+            let processed =
+                poll.filter(|_| !is_stalled).map(|poll| processing(poll).end.min(self.time(life.end)));
+            let is_counted = poll.is_none_or(|poll| poll.records.iter().any(|it| it.offset == *offset));
+            late.push(Outage {
+                from,
+                to: processed.unwrap_or(until),
+                late_at: from + LATE,
+                longest_wait: until - from,
+                messages: u64::from(is_counted),
+                behind: u64::from(is_counted && !is_stalled),
+                partitions: BTreeSet::from([partition.partition]),
+                ..Outage::default()
+            });
+        }
+        union(late)
+    }
+
+    /// Returns the periods in which the reader has a process.
+    fn lives(&self) -> Vec<Range<usize>> {
+        let mut lives: Vec<Range<usize>> = Vec::new();
+        let mut running = BTreeSet::new();
+        for (moment, entry) in self.entries.iter().enumerate() {
+            match &entry.fact {
+                Fact::Process(ProcEvent::Started { .. }) => {
+                    running.insert(&entry.process);
+                    let current = lives.pop_if(|life| self.time(life.end) >= entry.at);
+                    lives.push(current.map_or(moment, |life| life.start)..self.entries.len());
+                }
+                Fact::Process(change) if change.ends_client() => {
+                    let was_running = running.remove(&entry.process);
+                    if was_running && running.is_empty() {
+                        lives.last_mut().unwrap().end = moment;
+                    }
+                }
+                _ => {}
+            }
+        }
+        lives
+    }
+
+    /// Returns the first moment at which the group is no longer new, or a step has disturbed it.
+    fn end_of_first_rebalances(&self) -> usize {
+        if self.consumer["group"].is_null() {
+            return 0;
+        }
+
+        let deadline = self.time(self.lives()[0].start) + FIRST_REBALANCES;
+        let is_settled = |moment: &usize| match self.entries.get(*moment).map(|entry| &entry.fact) {
+            Some(Fact::Process(change)) if change.ends_client() || matches!(change, ProcEvent::Paused) => {
+                true
+            }
+            _ => self.time(*moment) >= deadline,
+        };
+        (0..=self.entries.len()).find(is_settled).unwrap_or(usize::MAX)
+    }
+
+    /// Returns the wait, in one life of the reader, of the message that was appended at a moment.
+    fn wait_of(&self, appended: usize, life: &Range<usize>, settled: usize) -> Option<Wait<'a>> {
+        let entry: &'a Entry = self.entries[appended];
+        let Fact::Appended(message) = &entry.fact else { return None };
+        let partition = &message.partition;
+        if self.consumer["topics"][0] != *partition.topic
+            && self.consumer["partitions"][0] != partition.to_string()
+        {
+            return None;
+        }
+
+        let ended = (appended..life.end).find(|moment| self.ends_wait(*moment, message)).unwrap_or(life.end);
+        let first_position = life.clone().find_map(|moment| match self.event(moment)? {
+            ClientEvent::PositionReset { partition: reset, to, .. } if reset == partition => Some(*to),
+            _ => None,
+        });
+        let is_unwanted = appended < life.start && first_position.is_some_and(|it| message.offset < it);
+        let is_unassigned = ended < settled && self.owner(partition, ended).is_none();
+        if ended < life.start || is_unwanted || is_unassigned {
+            return None;
+        }
+
+        let began = appended.max(life.start);
+        let assigned = (began..ended.min(settled)).rfind(|moment| self.assigns(*moment, partition));
+        Some(Wait { message, began: assigned.unwrap_or(began), ended })
+    }
+
+    /// Returns true if the reader gets a message at this moment, or can no longer get it.
+    fn ends_wait(&self, moment: usize, message: &Appended) -> bool {
+        match &self.entries[moment].fact {
+            Fact::Client(ClientEvent::Polled(poll)) => {
+                poll.partition == message.partition
+                    && poll.records.iter().any(|it| it.offset >= message.offset)
+            }
+            Fact::Client(ClientEvent::PositionReset { partition, to, .. }) => {
+                *partition == message.partition && *to > message.offset
+            }
+            Fact::NewLeader { partition, epoch, log_end } => {
+                *partition == message.partition && *epoch >= message.epoch && *log_end <= message.offset
+            }
+            Fact::Aborted { partition, producer_id } => {
+                *partition == message.partition
+                    && message.transaction_of == Some(*producer_id)
+                    && self.consumer["config"]["isolation.level"] == "read_committed"
+            }
+            Fact::TopicDeleted(topic) => **topic == *message.partition.topic,
+            _ => false,
+        }
+    }
+
+    /// Returns true if, at the end of a wait, the reader had got nothing of that partition for a second in which it had
+    /// nothing to process.
+    fn ends_stall(&self, wait: &Wait<'_>, waits: &[Wait<'_>]) -> bool {
+        let partition = &wait.message.partition;
+        let neighbours = || waits.iter().filter(|other| other.message.partition == *partition);
+        let polls = neighbours().map(|it| it.ended).filter(|it| *it < wait.ended && self.poll(*it).is_some());
+        let last_poll = polls.max().unwrap_or(0);
+
+        // Go back for as long as some message has been waiting.
+        let mut since = wait.began;
+        while since > last_poll
+            && let Some(earlier) = neighbours().find(|it| it.began < since && since < it.ended)
+        {
+            since = earlier.began;
+        }
+
+        let gap = self.time(since.max(last_poll))..self.time(wait.ended);
+        let length = gap.end - gap.start;
+        length >= LATE && length.0 >= LATE.0 + self.busy_time(partition, wait.ended, &gap).0
+    }
+
+    /// Returns for how much of a period the process that owns a partition at `moment` was processing messages.
+    fn busy_time(&self, partition: &TopicPartition, moment: usize, period: &Range<SimTime>) -> Nanos {
+        let Some(owner) = self.owner(partition, moment) else { return Nanos::ZERO };
+        let of_owner = (0..moment).rev().filter(|it| self.entries[*it].process == owner);
+        let of_process = of_owner.take_while(|it| !self.ends_process(*it));
+        let busy = of_process.filter_map(|it| self.poll(it)).map(processing);
+        Nanos(busy.map(|it| (it.end.min(period.end) - it.start.max(period.start)).0).sum())
+    }
+
+    /// Returns the process that owns a partition just before a moment.
+    fn owner(&self, partition: &TopicPartition, moment: usize) -> Option<&str> {
+        let assigned = (0..moment).rfind(|it| self.assigns(*it, partition))?;
+        let owner = self.entries[assigned].process.as_str();
+
+        let mut since = (assigned..moment).filter(|it| self.entries[*it].process == owner);
+        let has_left = since.any(|it| match self.event(it) {
+            Some(
+                ClientEvent::PartitionsRevoked { partitions, .. }
+                | ClientEvent::PartitionsLost { partitions, .. },
+            ) => partitions.contains(partition),
+            _ => self.ends_process(it),
+        });
+        (!has_left).then_some(owner)
+    }
+
+    fn assigns(&self, moment: usize, partition: &TopicPartition) -> bool {
+        match &self.entries[moment].fact {
+            Fact::Client(ClientEvent::PartitionsAssigned { partitions, .. }) => {
+                partitions.contains(partition)
+            }
+            Fact::Process(ProcEvent::Started { .. }) => self.consumer["group"].is_null(),
+            _ => false,
+        }
+    }
+
+    fn ends_process(&self, moment: usize) -> bool {
+        matches!(&self.entries[moment].fact, Fact::Process(change) if change.ends_client())
+    }
+
+    fn time(&self, moment: usize) -> SimTime {
+        self.entries.get(moment).map_or(self.now, |entry| entry.at)
+    }
+
+    fn event(&self, moment: usize) -> Option<&ClientEvent> {
+        let Fact::Client(event) = &self.entries.get(moment)?.fact else { return None };
+        Some(event)
+    }
+
+    fn poll(&self, moment: usize) -> Option<&Polled> {
+        let ClientEvent::Polled(poll) = self.event(moment)? else { return None };
+        Some(poll)
+    }
+}
+
+/// Returns the period in which the records of a poll are processed.
+fn processing(poll: &Polled) -> Range<SimTime> {
+    let from = SimTime(poll.processing_from.0);
+    from..from + Nanos(poll.per_record.0 * poll.records.len() as u64)
+}
