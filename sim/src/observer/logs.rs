@@ -10,7 +10,7 @@ use checkers::history::FinalRead;
 use checkers::ledger::{Offsets, Records};
 use checkers::mirror::LogRecord;
 use client::workload::{Names, identify_record};
-use client::{MessageId, PolledRecord, TopicEpoch};
+use client::{MessageId, PolledRecord, TopicEpoch, WholeRecord};
 use codecs::StdCodecs;
 use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
@@ -182,6 +182,13 @@ impl LogContent {
             messages.push(PolledRecord { offset: record.offset, message });
         });
         messages
+    }
+
+    /// Returns the records that a `read_committed` consumer would see.
+    pub fn whole_records(&self) -> Vec<WholeRecord> {
+        let mut records = Vec::new();
+        self.for_each_record(true, |record| records.push(WholeRecord::from(record)));
+        records
     }
 
     /// Returns all records, each with a hash of its key, value and headers.

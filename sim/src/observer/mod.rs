@@ -12,6 +12,7 @@ pub(crate) mod dependencies;
 mod dispatch;
 pub(crate) mod export;
 pub(crate) mod faults;
+mod final_contents;
 mod findings;
 pub mod group_history;
 pub mod groups;
@@ -50,11 +51,10 @@ mod transcript;
 
 use std::sync::Arc;
 
-use checkers::history::{FinalRead, PartitionIndex};
+use checkers::history::PartitionIndex;
 use checkers::suite::{Checkers, ClientInfo};
 use checkers::transactions::OpenTransactions;
 use checkers::{Checker, Detail, Observation, Subject};
-use client::workload::Names;
 use history::ClusterState;
 use history::film::{Film, Recorder};
 use history::outage::Outages;
@@ -72,7 +72,6 @@ use damage::DamageEvents;
 use export::Export;
 use group_history::GroupHistory;
 use intercepts::Intercepts;
-use logs::LogContent;
 use node_events::NodeEvents;
 use program_health::ProgramHealth;
 use programs::ProgramVerdicts;
@@ -166,6 +165,7 @@ pub struct Observer {
     // Subscribers.
     /// The checkers, with the guarantees and the findings.
     pub checkers: Box<Checkers>,
+    reader_copies: final_contents::ReaderCopies,
     pub clients: Clients,
     pub outages: Outages,
     pub timeline: Timeline,
@@ -218,6 +218,7 @@ impl Observer {
             event_buffer: Vec::new(),
             secrets: scenario.secrets.clone(),
             checkers: Box::new(Checkers::new(scenario)),
+            reader_copies: Default::default(),
             clients: Clients::new(scenario),
             outages: Outages::default(),
             timeline: Timeline::new(scenario),
@@ -371,16 +372,6 @@ impl Observer {
     /// Returns a partition's index in the history, if it has one.
     pub fn partition_index(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
         self.checkers.find(topic, partition)
-    }
-
-    /// Continues a partition's final read with the records of `log` that it has not reached.
-    pub(crate) fn extend_final_read(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
-        let progress = self.checkers.final_read_progress(topic, partition);
-        let Some(read) = progress.filter(|read| read.end < log.end) else { return };
-        let mut tail = log.messages(names);
-        tail.retain(|record| record.offset >= read.end);
-        let read = FinalRead { end: log.end, complete: log.complete, ..read };
-        self.checkers.set_final_contents(topic, partition, &tail, read);
     }
 
     /// Returns true if the final reader has read a partition completely.

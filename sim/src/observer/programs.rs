@@ -125,9 +125,6 @@ fn watch(
         verdicts.programs.allow_early_results();
     }
     match (event.original, event.process.role) {
-        (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
-            verdicts.programs.on_final_record(partition, record);
-        }
         // The events of a real node are not in order with the frames of a program.
         (kind, Role::Node(_)) if event.world.is_some() => verdicts.programs.on_node_event(at, kind),
         (kind, Role::Client(role)) => {

@@ -118,6 +118,7 @@ macro_rules! for_each_subscriber {
             $observer.export,
             $observer.coverage, *$observer.checkers,
             $observer.clients.counter(&mut $observer.checkers),
+            $observer.reader_copies,
             $observer.consoles,
             $observer.transcript,
             $observer.restarts,

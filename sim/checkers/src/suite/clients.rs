@@ -265,7 +265,13 @@ impl Checkers {
         }
     }
 
-    /// Handles an event of the final reader.
+    /// Returns true if the newest leader is known not to have the record with this offset and leader epoch.
+    pub fn leader_lacks(&self, partition: &TopicPartition, offset: i64, epoch: i32) -> bool {
+        let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        self.real_nodes.is_none() && epoch >= 0 && model.is_some_and(|model| !model.leader_has(offset, epoch))
+    }
+
+    /// Follows the progress of the final reader. Records come through [`Self::set_final_contents`] alone.
     pub fn on_final_reader_event(&mut self, event: &ClientEvent) {
         match event {
             ClientEvent::PositionReset { partition, to, .. } => {
@@ -273,7 +279,6 @@ impl Checkers {
                 (read.start, read.end) = (*to, *to);
             }
             ClientEvent::Polled(polled) => {
-                self.final_records(&polled.partition.topic, polled.partition.partition, &polled.records);
                 if let Some(last) = polled.records.last() {
                     self.final_read_mut(&polled.partition).end = last.offset + 1;
                 }
@@ -312,7 +317,7 @@ impl Checkers {
         self.history.record_final_reads(at, messages(records));
     }
 
-    /// Records the contents of a partition as if the final reader had read them.
+    /// Records what a partition contains in the end.
     pub fn set_final_contents(
         &mut self,
         topic: &str,

@@ -2,6 +2,7 @@
 
 use reports::condense;
 use scenario::Duration;
+use wire::TopicPartition;
 use world::{ProcId, ProcState};
 
 use super::control;
@@ -23,19 +24,22 @@ impl ScenarioRunner {
         if topics.is_empty() {
             return Ok(());
         }
-        let reader = env.add_process(build::reader(&self.scenario, &topics, &self.topics_read_in_full()));
+        let reader =
+            env.add_process(build::reader(&self.scenario, &topics, &self.observer.topics_read_in_full()));
         self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
         let timed_out = self.await_reader(env, reader, &topics)?;
         self.mark_blocked_reads(env.probe());
-        self.read_uncommitted_tails(env, &topics);
+
         let keys = self.observer.cluster.partitions.keys();
         let mut unread: Vec<PartitionKey> =
             keys.filter(|key| self.is_unread(env.probe(), &topics, key)).cloned().collect();
-        unread.retain(|key| !self.read_without_end_offset(env.probe(), key));
+        unread.retain(|key| self.log_without_end_offset(env.probe(), key).is_none());
+        self.settle_final_contents(env, &topics);
         if env.probe().process_state(reader) != ProcState::Down {
             control(env, reader, ProcessAction::Kill).await?;
         }
+
         let Some(within) = timed_out else { return Ok(()) };
         if unread.is_empty() || env.probe().is_only_damaged(self) {
             return Ok(());
@@ -148,13 +152,6 @@ impl ScenarioRunner {
             && probe.has_running_leader(self, topic, *partition)
     }
 
-    /// Finishes a partition from its leader's log if only its end offset is missing. Returns whether that was the case.
-    fn read_without_end_offset(&mut self, probe: &impl ClusterProbe, key: &PartitionKey) -> bool {
-        let Some(log) = self.log_without_end_offset(probe, key) else { return false };
-        self.observer.extend_final_read(&key.0, key.1, &log, &build::names(&self.scenario));
-        true
-    }
-
     /// Returns the leader's log if the reader has read all that it can, but cannot learn so: a new leader returns no end
     /// offset while its high watermark is below the start of its epoch (KIP-207), which lasts as long as the ISR is below
     /// its minimum.
@@ -172,25 +169,49 @@ impl ScenarioRunner {
         Some(log)
     }
 
-    /// Adds the records that a leader has beyond the end of the final read. With `acks=1` they can be acknowledged while
-    /// the high watermark hides them from every consumer, and they are not lost.
-    fn read_uncommitted_tails<E: Environment>(&mut self, env: &E, topics: &[String]) {
-        let (probe, knows_log_ends) = (env.probe(), env.supports(Capability::LogEndOffsets).is_ok());
-        let has_tail = |(topic, partition): &&PartitionKey| {
-            let position = || self.observer.final_read_offset(topic, *partition);
-            let log_end = || probe.view(self).leader_log(topic, *partition).map(|(log_end, _)| log_end);
-            // A real leader that was too busy to report its offsets may have a tail too.
-            topics.contains(topic)
-                && self.observer.is_final_read_complete(topic, *partition)
-                && (!knows_log_ends || log_end().is_none_or(|end| Some(end) > position()))
-        };
-        let keys: Vec<PartitionKey> =
-            self.observer.cluster.partitions.keys().filter(has_tail).cloned().collect();
-        for (topic, partition) in keys {
-            if let Some(log) = probe.log_content(self, &topic, partition) {
-                self.observer.extend_final_read(&topic, partition, &log, &build::names(&self.scenario));
+    /// Passes the final contents of each partition to the checkers.
+    fn settle_final_contents<E: Environment>(&mut self, env: &E, topics: &[String]) {
+        let names = build::names(&self.scenario);
+        let keys = self.observer.cluster.partitions.keys();
+        let written: Vec<PartitionKey> = keys.filter(|(topic, _)| topics.contains(topic)).cloned().collect();
+        for key in written {
+            if let Some(log) = self.log_unlike_copy(env, &key) {
+                self.observer.settle_with_log(&TopicPartition::new(key.0.as_str(), key.1), &log, &names);
             }
         }
+
+        for partition in self.observer.copied_partitions() {
+            self.observer.settle_with_copy(&partition);
+        }
+    }
+
+    /// Returns the leader's log, if the reader has fetched all that it could and still has something else.
+    ///
+    /// The reader may have believed a former leader. And with `acks=1`, records can be acknowledged while the high
+    /// watermark hides them from every consumer.
+    fn log_unlike_copy<E: Environment>(&self, env: &E, key: &PartitionKey) -> Option<LogContent> {
+        let (topic, partition) = key;
+        let probe = env.probe();
+        let position = self.observer.final_read_offset(topic, *partition)?;
+
+        if self.observer.has_read_dropped_records(&TopicPartition::new(topic.as_str(), *partition)) {
+            return probe.log_content(self, topic, *partition);
+        }
+
+        let log = if self.observer.is_final_read_complete(topic, *partition) {
+            // A real leader may have been too busy to report its offsets.
+            let knows_log_ends = env.supports(Capability::LogEndOffsets).is_ok();
+            let offsets = probe.view(self).leader_log(topic, *partition);
+            if knows_log_ends && offsets.is_some_and(|(log_end, _)| log_end <= position) {
+                return None;
+            }
+            probe.log_content(self, topic, *partition)?
+        } else if probe.has_running_leader(self, topic, *partition) {
+            self.log_without_end_offset(probe, key)?
+        } else {
+            return None;
+        };
+        (position < log.end).then_some(log)
     }
 
     /// Requires that each written partition with a full ISR commits its whole log.

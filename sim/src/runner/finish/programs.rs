@@ -273,12 +273,6 @@ impl ScenarioRunner {
         let topics = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.programs.topics());
         topics.map(str::to_owned).collect()
     }
-
-    /// Returns the topics whose records the verdict compares with the frames of programs.
-    pub(crate) fn topics_read_in_full(&self) -> Vec<String> {
-        let fetched = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.programs.fetched_topics());
-        self.program_topics().into_iter().chain(fetched.map(str::to_owned)).collect()
-    }
 }
 
 fn processes<'a>(probe: &impl ClusterProbe, clients: impl Iterator<Item = &'a Client>) -> Vec<ProcId> {
