@@ -26,6 +26,8 @@ pub struct ProgramReport {
     pub liveness_restarts: Option<u64>,
     /// What its instances were doing when it stalled, and at the time of `--stacks-at`.
     pub snapshots: Vec<ProcessSnapshot>,
+    /// Says when it may have had a longer outage than its requests show. Not a part of the JSON report.
+    pub unseen_wait: Option<String>,
 }
 
 impl ProgramReport {

@@ -70,6 +70,7 @@ fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, 
     if !sections.outages {
         outages::cause_of_worst(&mut page, &report.outages);
     }
+    outages::unseen(&mut page, report);
     invariants::conclude(&mut page, report, super::Verbosity::Normal);
     proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);

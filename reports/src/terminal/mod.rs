@@ -163,6 +163,7 @@ fn verbose(mut page: Page, report: &RunReport, answer: Option<&Answer>) -> Page 
     }
     verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Verbose);
     outages::conclude(&mut page, &report.outages);
+    outages::unseen(&mut page, report);
     invariants::conclude(&mut page, report, Verbosity::Verbose);
     proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);

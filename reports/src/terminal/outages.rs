@@ -100,6 +100,13 @@ pub(super) fn conclude(page: &mut Page, outages: &[OutageReport]) {
     }
 }
 
+/// Writes below the verdict that a program may have waited for longer than its outages say.
+pub(super) fn unseen(page: &mut Page, report: &crate::RunReport) {
+    for text in report.programs.values().filter_map(|program| program.unseen_wait.as_ref()) {
+        wrapped(page, "  ", "    ", &format!("Not measured: {text}."), CAUTION);
+    }
+}
+
 /// Writes the chain of the worst outage, without the step that [`conclude`] names.
 pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
     let Some(worst) = outage::grouped(outages).first().map(|group| group[0]) else { return };

@@ -37,6 +37,8 @@ pub enum Request {
     Fetch {
         read_committed: bool,
         offsets: Vec<(TopicPartition, i64)>,
+        /// The partitions that leave the session, if the request continues one.
+        forgotten: Option<Vec<TopicPartition>>,
     },
     /// The timestamp for each partition.
     ListOffsets(Vec<(TopicPartition, i64)>),
@@ -56,10 +58,13 @@ pub enum Request {
     },
     /// With KIP-848, the session timeout is the broker's.
     Join {
+        group: Arc<str>,
         session_timeout_ms: Option<i32>,
         max_poll_interval_ms: i32,
     },
-    Leave,
+    /// SyncGroup or ConsumerGroupHeartbeat for a group. The response may have an assignment.
+    Sync(Arc<str>),
+    Leave(Arc<str>),
     /// ShareFetch or ShareAcknowledge.
     Share(ShareRequest),
     /// OffsetFetch for one group.
@@ -80,8 +85,11 @@ pub struct ProducedBatch {
 
 #[derive(Clone, Debug)]
 pub enum Response {
-    /// The error and the base offset for each partition.
-    Produce(Vec<(TopicPartition, ErrorCode, i64)>),
+    Produce {
+        /// The error and the base offset for each partition.
+        answers: Vec<(TopicPartition, ErrorCode, i64)>,
+        is_throttled: bool,
+    },
     Fetch(Vec<FetchedPartition>),
     Share(ShareResponse),
     /// The offsets that were found.
@@ -164,7 +172,6 @@ impl Decoder {
         let header =
             Header { api: header.key()?, version: header.api_version, correlation_id: header.correlation_id };
         let request = match header.api {
-            LeaveGroup => Request::Leave,
             Produce
             | Fetch
             | ListOffsets
@@ -175,6 +182,8 @@ impl Decoder {
             | InitProducerId
             | EndTxn
             | JoinGroup
+            | SyncGroup
+            | LeaveGroup
             | ShareFetch
             | ShareAcknowledge
             | ConsumerGroupHeartbeat => {
@@ -199,7 +208,14 @@ impl Decoder {
                         .iter()
                         .for_each(|p| add(&topic.topic, topic.topic_id, p.partition, p.fetch_offset));
                 }
-                Request::Fetch { read_committed: request.isolation_level == 1, offsets }
+                let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
+                    topic
+                        .partitions
+                        .iter()
+                        .filter_map(|index| self.partition(&topic.topic, topic.topic_id, *index))
+                });
+                let forgotten = (request.session_epoch > 0).then(|| forgotten.collect());
+                Request::Fetch { read_committed: request.isolation_level == 1, offsets, forgotten }
             }
             AnyRequest::ShareFetch(request) => Request::Share(self.share_fetch(&request)),
             AnyRequest::ShareAcknowledge(request) => Request::Share(self.share_acknowledge(&request)),
@@ -250,17 +266,21 @@ impl Decoder {
                 transactional_id: request.transactional_id.to_string(),
                 commit: request.committed,
             },
+            AnyRequest::SyncGroup(request) => Request::Sync((*request.group_id).into()),
+            AnyRequest::LeaveGroup(request) => Request::Leave((*request.group_id).into()),
             AnyRequest::JoinGroup(request) => Request::Join {
+                group: (*request.group_id).into(),
                 session_timeout_ms: Some(request.session_timeout_ms),
                 max_poll_interval_ms: request.rebalance_timeout_ms,
             },
             AnyRequest::ConsumerGroupHeartbeat(request) => match request.member_epoch {
                 0 => Request::Join {
+                    group: (*request.group_id).into(),
                     session_timeout_ms: None,
                     max_poll_interval_ms: request.rebalance_timeout_ms,
                 },
-                ..0 => Request::Leave,
-                _ => Request::Other,
+                ..0 => Request::Leave((*request.group_id).into()),
+                _ => Request::Sync((*request.group_id).into()),
             },
             _ => Request::Other,
         }
@@ -310,7 +330,7 @@ impl Decoder {
                         .iter()
                         .for_each(|p| add(&topic.name, topic.topic_id, p.index, p.error_code, p.base_offset));
                 }
-                Response::Produce(answers)
+                Response::Produce { answers, is_throttled: response.throttle_time_ms > 0 }
             }
             AnyResponse::ListOffsets(response) => {
                 for topic in &response.topics {

@@ -65,7 +65,7 @@ pub use crate::mistake::Mistake;
 use case::Case;
 pub use case::ProgramFinding;
 pub use catch_up::{DownBroker, Ending, Situation, Wait};
-pub use journal::{Effects, GroupRead, Write};
+pub use journal::{Effects, GroupRead, Write, traffic};
 use journal::{Journal, Shared};
 pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
@@ -307,7 +307,7 @@ impl Programs {
         self.endings.remove(&program);
     }
 
-    /// Records a record that the final reader has found.
+    /// Records a record of the final contents of a partition.
     pub fn on_final_record(&mut self, partition: &TopicPartition, record: &WholeRecord) {
         let decoded = self.shared.decoding.decode(&partition.topic, record);
         self.log.add(&self.shared.names, &self.journals, partition, record, &decoded);

@@ -8,6 +8,7 @@ use world::SimTime;
 
 use super::input::{self, Commit, PartitionId};
 use super::output::{self, Transaction};
+use super::traffic::{RequestId, SentFetch, Traffic};
 use super::{Act, Exchange, Journal, MAX_REPEATS, Shared, Stamp, quotation};
 use crate::program::frames::{self, Header, Request, Response};
 use crate::program::share_frames::ShareRequest;
@@ -41,6 +42,8 @@ enum Awaits {
         offsets: Vec<(TopicPartition, i64)>,
     },
     OffsetFetch(Arc<str>),
+    /// An assignment in this group.
+    Assignment(Arc<str>),
     EndTxn {
         transaction: usize,
         commit: bool,
@@ -63,8 +66,14 @@ impl Journal {
             .any(|request| request.broker == broker)
     }
 
-    pub(super) fn on_closed(&mut self, act: Act, conn: ConnId) {
+    pub(super) fn on_closed(&mut self, shared: &mut Shared, act: Act, conn: ConnId) {
         let run = &mut self.runs[act.run];
+        for (_, request) in run.open.iter().filter(|((other, _), _)| *other == conn) {
+            let waited = act.at.time.since(request.sent.time);
+            shared.effects.traffic.extend(Traffic::after_wait(request.header.api, waited));
+        }
+        shared.effects.traffic.push(Traffic::Closed(conn));
+
         run.keep_timestamps.remove(&conn);
         if self.stopped_at.is_none() {
             run.last_requests.on_closed(act.at, conn);
@@ -97,19 +106,30 @@ impl Journal {
                 let request = output::Produce { act, broker, conn, restamps, acks, transactional_id };
                 let attempts: Vec<usize> =
                     batches.into_iter().map(|batch| self.output.on_batch(shared, &request, batch)).collect();
+                let id = RequestId { conn, correlation_id: header.correlation_id };
+                for index in &attempts {
+                    shared.effects.traffic.push(Traffic::sent(
+                        id,
+                        &self.output.attempts[*index],
+                        &self.reads,
+                    ));
+                }
                 self.last_activity = act.at.time;
                 if acks == 0 {
                     return;
                 }
                 Awaits::Produce(attempts)
             }
-            Request::Fetch { read_committed, offsets } => {
+            Request::Fetch { read_committed, offsets, forgotten } => {
                 self.runs[act.run].last_fetch = Some(act.at);
                 self.reads.on_fetch(&offsets);
                 for (partition, offset) in offsets.iter().filter(|(_, offset)| *offset >= 0) {
                     shared.effects.reads.extend(self.runs[act.run].group_read(partition, *offset..*offset));
                 }
-                Awaits::Fetch(self.input.on_fetch(act, broker, read_committed, &offsets))
+                let open = self.input.on_fetch(act, broker, read_committed, &offsets);
+                let fetch = SentFetch { conn, read_committed, offsets, forgotten };
+                shared.effects.traffic.push(Traffic::Fetching(fetch));
+                Awaits::Fetch(open)
             }
             Request::Share(request) => {
                 self.on_share_request(act, &request);
@@ -147,15 +167,16 @@ impl Journal {
                 let transaction = self.output.on_end_request(act, &transactional_id, commit);
                 Awaits::EndTxn { transaction, commit }
             }
-            Request::Join { session_timeout_ms, max_poll_interval_ms } => {
+            Request::Join { group, session_timeout_ms, max_poll_interval_ms } => {
                 self.on_join(act, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
+                Awaits::Assignment(group)
+            }
+            Request::Sync(group) => Awaits::Assignment(group),
+            Request::Leave(group) if self.stopped_at.is_none() => {
+                self.on_leave(shared, act, group);
                 Awaits::Other
             }
-            Request::Leave if self.stopped_at.is_none() => {
-                self.on_leave(act);
-                Awaits::Other
-            }
-            Request::Leave | Request::Other => Awaits::Other,
+            Request::Leave(_) | Request::Other => Awaits::Other,
         };
         let open = &mut self.runs[act.run].open;
         if open.len() >= MAX_OPEN_REQUESTS {
@@ -176,13 +197,15 @@ impl Journal {
         }
     }
 
-    fn on_leave(&mut self, act: Act) {
+    fn on_leave(&mut self, shared: &mut Shared, act: Act, group: Arc<str>) {
         let run = &mut self.runs[act.run];
         let is_late = |(assigned, interval): (Stamp, Nanos)| act.at.time >= assigned.time + interval;
         // A member that leaves while it joins again has given up on the rebalance, and not on a slow program.
         let assigned = run.last_assignment.take().filter(|assigned| run.last_join < Some(*assigned));
         if assigned.zip(run.max_poll_interval).is_some_and(is_late) {
             run.left_late = Some(act.at);
+        } else if assigned.is_some() && run.asked_to_stop.is_none() {
+            shared.effects.traffic.push(Traffic::Left(group));
         }
     }
 
@@ -194,12 +217,20 @@ impl Journal {
             let errors = || shared.decoder.errors(header, frame);
             self.runs[act.run].last_requests.on_response(act.at, (conn, header.correlation_id), errors);
         }
+        shared.effects.traffic.extend(Traffic::after_wait(header.api, act.at.time.since(sent.time)));
+
         let exchange = Exchange { sent, answered: act, broker, conn };
         match (awaits, response) {
-            (Awaits::Produce(attempts), Response::Produce(answers)) => {
+            (Awaits::Produce(attempts), Response::Produce { answers, is_throttled }) => {
                 self.output.on_answers(shared, &attempts, &answers);
+                let request = RequestId { conn, correlation_id: header.correlation_id };
+                for (partition, error, _) in answers {
+                    shared.effects.traffic.push(Traffic::Answered { request, partition, error });
+                }
+                shared.effects.traffic.extend(is_throttled.then_some(Traffic::HeldUp));
             }
             (Awaits::Fetch(fetch), Response::Fetch(partitions)) => {
+                shared.effects.traffic.push(Traffic::fetched(conn, &partitions));
                 for partition in &partitions {
                     self.input.on_fetched(shared, act, &fetch, partition);
                     self.reads.on_fetched(&shared.names, exchange, fetch.read_committed, partition);
@@ -244,11 +275,12 @@ impl Journal {
                     .partition_counts
                     .extend(inputs.map(|(topic, count)| (topic, (count, act.at))));
             }
-            (_, Response::Assignment(partitions)) => {
+            (Awaits::Assignment(group), Response::Assignment(partitions)) => {
                 if self.stopped_at.is_none() {
                     self.runs[act.run].last_assignment = Some(act.at);
                 }
                 self.input.on_assignment(act, &partitions);
+                shared.effects.traffic.push(Traffic::Assigned { group, partitions });
             }
             _ => {}
         }

@@ -12,6 +12,7 @@ mod reads;
 mod requests;
 mod share;
 mod tally;
+pub mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -43,6 +44,7 @@ pub use reads::{Read, ReadRecord, Reads};
 pub use requests::{HttpRequest, Reply, Requests};
 pub use share::ShareRecord;
 pub use tally::Tally;
+use traffic::Traffic;
 
 /// The number of repetitions of one thing that are kept.
 const MAX_REPEATS: usize = 8;
@@ -174,6 +176,7 @@ pub struct Effects {
     /// The batches that `acked` counts.
     pub acks: Vec<(TopicPartition, crate::ledger::Ack)>,
     pub reads: Vec<GroupRead>,
+    pub traffic: Vec<Traffic>,
 }
 
 /// Offsets that a program has fetched for a group. An empty range is the position in a request.
@@ -421,7 +424,10 @@ impl Journal {
                 _ = self.runs[run].dialed.insert(*broker)
             }
             SimEventKind::Program(ProgramEvent::ConnectedToProgram { .. }) => self.uses_programs = true,
-            SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
+            SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(shared, act, *conn),
+            SimEventKind::Program(ProgramEvent::Refused { is_node: true, .. }) => {
+                shared.effects.traffic.push(Traffic::HeldUp);
+            }
             _ => {}
         }
         if let Some(error) = shared.effects.error.filter(|_| self.stopped_at.is_none()) {

@@ -18,6 +18,8 @@ pub struct Reads {
     /// The topics that Fetch requests have named.
     pub topics: BTreeSet<Arc<str>>,
     pub all: Vec<Read>,
+    /// The timestamps of the records in `all`, whether a producer or a broker has set them.
+    pub(super) create_times: BTreeSet<i64>,
     /// The offset, the fingerprint and the isolation level of each record in `all`.
     known: BTreeMap<TopicPartition, BTreeSet<(i64, u64, bool)>>,
     ignores_records: bool,
@@ -48,6 +50,7 @@ impl Reads {
     pub fn forget_records(&mut self) {
         self.ignores_records = true;
         (self.all, self.known) = Default::default();
+        self.create_times.clear();
     }
 
     pub(super) fn on_fetch(&mut self, offsets: &[(TopicPartition, i64)]) {
@@ -77,6 +80,7 @@ impl Reads {
                 let Some(read) = self.all.last_mut().filter(|_| is_new) else { continue };
                 let name = if let [name] = names.in_input(&record)[..] { Some(name) } else { None };
                 let (create_time, is_transactional) = (record.create_time, batch.header.is_transactional());
+                self.create_times.insert(create_time.unwrap_or(batch.header.max_timestamp));
                 read.records.push(ReadRecord { offset, fingerprint, create_time, is_transactional, name });
             }
         }

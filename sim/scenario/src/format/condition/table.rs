@@ -416,7 +416,7 @@ pub const MEASURABLES: &[Measurable] = &[
     )
     .growing()
     .needing(Insight::Outages)
-    .of(&[Producer, Consumer, Transactional, MessageTool]),
+    .of(&[Producer, Consumer, Transactional, Program, MessageTool]),
     row(
         Client,
         "printed",
