@@ -17,6 +17,7 @@ use super::CommandSpec;
 use super::console_producer::key_values;
 use super::formatter::Formatter;
 use super::options::{Help, Options};
+use super::printed::PrintedOffsets;
 use super::running::{self, startup_exit_code};
 use super::session::{
     Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings,
@@ -192,8 +193,7 @@ impl ConsoleConsumer {
             let mut taken = 0;
             let mut skipped_errors = Vec::new();
             let mut unprinted: SortedMap<TopicPartition, i64> = SortedMap::new();
-            let mut printed: SortedMap<TopicPartition, Vec<i64>> = SortedMap::new();
-            let events_wanted = out.events_wanted;
+            let mut printed = PrintedOffsets::new(out);
             self.consumer.start_poll(now, out);
             let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
                 if taken == remaining || failure.is_some() {
@@ -201,9 +201,7 @@ impl ConsoleConsumer {
                     return;
                 }
                 taken += 1;
-                if events_wanted {
-                    printed.entry(partition.clone()).or_default().push(record.offset);
-                }
+                printed.push(partition, record.offset);
                 match formatter.write(partition, record, &mut text) {
                     Ok(()) => {}
                     Err(error) if skip_errors => skipped_errors.push(error),
@@ -214,9 +212,7 @@ impl ConsoleConsumer {
             for (partition, offset) in unprinted {
                 self.consumer.seek(&partition, offset);
             }
-            for (partition, offsets) in printed {
-                out.event(|| crate::ClientEvent::RecordsPrinted { partition, offsets });
-            }
+            printed.emit(out);
             self.count += taken;
             if taken > 0 {
                 self.waiting_since = now.mono;

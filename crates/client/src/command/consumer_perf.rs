@@ -13,6 +13,7 @@ use super::console_producer::key_values;
 use super::java;
 use super::metrics::Meter;
 use super::options::{Help, Options};
+use super::printed::PrintedOffsets;
 use super::running::{self, startup_exit_code};
 use super::session::{Console, Exception, Terminal, ToolResult, construction_error, normalize_settings};
 use crate::Rng;
@@ -208,7 +209,9 @@ impl ConsumerPerf {
         let mut read = self.read;
         let mut due = now.wall_ms - self.reported.0 >= self.interval_ms;
         let mut report = None;
-        let polled = self.consumer.poll(codecs, out, &mut |_, record| {
+        let mut printed = PrintedOffsets::new(out);
+        let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
+            printed.push(partition, record.offset);
             read.records += 1;
             read.bytes += (record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len)) as u64;
             // Java's tool checks the interval at every record, but reads the clock only once per poll.
@@ -216,6 +219,7 @@ impl ConsumerPerf {
                 report = Some(read);
             }
         });
+        printed.emit(out);
         if let Err(error) = polled {
             Terminal { now, out }.print_exception(&error.into());
             return self.close(now, 1, out);

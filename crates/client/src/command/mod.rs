@@ -31,6 +31,7 @@ mod metadata_quorum;
 mod metrics;
 mod mirror_maker;
 mod options;
+mod printed;
 mod producer_perf;
 mod reassign;
 mod remove_members;

@@ -14,6 +14,7 @@ use wire::sorted::SortedMap;
 use super::CommandSpec;
 use super::arguments::{Arguments, ParseError, Parser, arg, switch};
 use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
+use super::printed::PrintedOffsets;
 use super::running;
 use super::session::{Console, Exception, Terminal, construction_error, normalize_settings};
 use super::verifiable_producer::{
@@ -197,13 +198,16 @@ impl VerifiableConsumer {
         let positions = self.positions();
         let mut read: SortedMap<TopicPartition, PolledRecords> = SortedMap::new();
         let text = |bytes: Option<&[u8]>| bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let mut printed = PrintedOffsets::new(out);
         let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
+            printed.push(partition, record.offset);
             let record = (record.offset, text(record.key), text(record.value));
             match read.get_mut(partition) {
                 Some(records) => records.push(record),
                 None => drop(read.insert(partition.clone(), vec![record])),
             }
         });
+        printed.emit(out);
         match polled {
             Err(error) => return self.fail(now, error, out),
             // A poll also returns if it only advanced past a transaction marker.

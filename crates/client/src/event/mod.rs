@@ -268,7 +268,7 @@ pub enum ClientEvent {
     // --- consumers
     /// A poll returned records.
     Polled(Polled),
-    /// The console consumer has printed the records at these offsets.
+    /// A consuming tool has printed or counted the records at these offsets.
     RecordsPrinted {
         partition: TopicPartition,
         offsets: Vec<i64>,

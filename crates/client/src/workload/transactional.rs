@@ -165,6 +165,11 @@ impl TransactionalClient {
         matches!(self.state, State::Working { .. }).then_some(self.batch.len())
     }
 
+    /// Returns true if the consumer has returned records for which no `Polled` event was emitted yet.
+    pub fn has_unprocessed_records(&self) -> bool {
+        !self.buffer.is_empty() || self.sent < self.batch.len() as u64
+    }
+
     /// Creates a program that waits for [`Input::Start`].
     pub fn new(spec: TransactionalSpec, mut rng: Rng) -> Result<TransactionalClient, ConfigError> {
         let (mut producer_config, mut consumer_config) =

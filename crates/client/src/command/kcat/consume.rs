@@ -13,6 +13,7 @@ use super::{Arguments, Mode, UNREACHABLE, describe, json_string, startup_failure
 use crate::Rng;
 use crate::backoff::fork;
 use crate::command::CommandSpec;
+use crate::command::printed::PrintedOffsets;
 use crate::command::running::LongRunningTool;
 use crate::command::session::{Console, Terminal, normalize_settings};
 use crate::config::{ClientKind, ConsumerConfig, Settings};
@@ -304,9 +305,11 @@ impl KcatConsumer {
         let (mut text, mut consumed) = (Vec::new(), SortedMap::new());
         let (plan, is_json) = (&mut self.plan, self.args.has('J'));
         let null = if self.args.has('Z') { "NULL" } else { "" };
+        let mut printed = PrintedOffsets::new(terminal.out);
         let polled = self.consumer.poll(codecs, terminal.out, &mut |partition, record| {
             let Some(remaining) = plan.remaining.checked_sub(1) else { return };
             plan.remaining = remaining;
+            printed.push(partition, record.offset);
             consumed.insert(partition.clone(), record.offset + 1);
             if is_json {
                 text.extend(json(partition, leaders.get(partition).copied().unwrap_or(-1), record).bytes());
@@ -317,6 +320,7 @@ impl KcatConsumer {
                 text.extend(before.bytes().chain(field(*letter, partition, record, null)));
             }
         });
+        printed.emit(terminal.out);
         terminal.print_bytes(text);
         if self.args.mode == Mode::Group && !consumed.is_empty() {
             let commit = |offset| OffsetAndMetadata { offset, leader_epoch: None, metadata: String::new() };

@@ -197,7 +197,7 @@ impl FilmBuilder {
                 }
                 return;
             }
-            // The console consumer reports no polls.
+            // Tools report no polls.
             ClientEvent::RecordsPrinted { partition, offsets } => {
                 let Some(index) = self.partition_index(partition) else { return };
                 for run in offsets.chunk_by(|a, b| a + 1 == *b) {
