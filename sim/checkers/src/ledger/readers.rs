@@ -28,6 +28,8 @@ pub struct Reader {
     has_own_members: bool,
     /// The first position that any member had.
     start: i64,
+    /// The last position that was set for one of the scenario's own consumers, unless a commit has moved the group back.
+    resumed_at: i64,
     /// The records that retention has removed unread. A member that had fetched them takes them out again.
     pub(crate) expired: Records,
     /// Like `expired`, for the deletion of records or of the topic.
@@ -70,7 +72,9 @@ impl Readers {
 
     /// Records that one of the scenario's consumers has a position.
     pub fn positioned(&mut self, group: &Arc<str>, position: i64) {
-        self.open(group, position).has_own_members = true;
+        let reader = self.open(group, position);
+        reader.has_own_members = true;
+        reader.resumed_at = position;
     }
 
     /// Records that one of the scenario's consumers has processed records. Returns the number of repeats.
@@ -93,7 +97,9 @@ impl Readers {
 
     /// Records a committed offset. Without members of the scenario, it may be that of a member whose polls are not seen.
     pub fn committed(&mut self, group: &Arc<str>, offset: i64) {
-        if let Some(reader) = self.0.get_mut(group).filter(|reader| !reader.has_own_members) {
+        let Some(reader) = self.0.get_mut(group) else { return };
+        reader.resumed_at = reader.resumed_at.min(offset);
+        if !reader.has_own_members {
             reader.read_by_others_below = reader.read_by_others_below.max(offset);
         }
     }
@@ -107,6 +113,7 @@ impl Readers {
         for reader in self.0.values_mut() {
             reader.read_by_others_below = reader.read_by_others_below.min(offset);
             reader.start = reader.start.min(offset);
+            reader.resumed_at = reader.resumed_at.min(offset);
         }
     }
 
@@ -153,7 +160,12 @@ impl Reader {
         self.processed.lacks(epoch, offsets)
     }
 
-    /// Counts the records that the group has passed: `in_log` are those below its committed offset.
+    /// Returns the offset at which the group last began to read. It has passed the records below, even without a commit.
+    pub fn resumed_at(&self) -> i64 {
+        self.resumed_at
+    }
+
+    /// Counts the records that the group has passed: `in_log` are those below its committed offset or its position.
     pub fn skipped(&self, in_log: &Records) -> UnreadCounts {
         let mut before_start = 0;
         let mut skipped = 0;
@@ -212,6 +224,22 @@ mod tests {
 
         readers.apply(&LogChange::NotMissed(Records::of(FIRST, 20..60)));
         assert_eq!([expired(&readers, "slow"), expired(&readers, "program")], [5, 0]);
+    }
+
+    #[test]
+    fn a_position_passes_records_until_the_group_or_the_log_moves_back() {
+        let group = "class".into();
+        let resumed_at = |readers: &Readers| readers.get("class").unwrap().resumed_at();
+        let mut readers = Readers::default();
+        readers.positioned(&group, 40);
+        assert_eq!(resumed_at(&readers), 40);
+
+        readers.committed(&group, 30);
+        assert_eq!(resumed_at(&readers), 30);
+        readers.truncated(20);
+        assert_eq!(resumed_at(&readers), 20);
+        readers.positioned(&group, 0);
+        assert_eq!(resumed_at(&readers), 0);
     }
 
     #[test]

@@ -77,13 +77,20 @@ impl ScenarioRunner {
         let checkers = &self.observer.checkers;
         let mut account = GroupAccount { unread: BTreeMap::new(), is_complete: committed.is_some() };
 
+        // A group passes records by a commit, or by a position that `auto.offset.reset` gives it.
+        let mut passed = committed.cloned().unwrap_or_default();
         for (at, reader) in checkers.ledger.partitions_of(group) {
             let partition = checkers.partition_of(at);
             let in_process = self.observer.clients.processing.in_process(group, at);
             account
                 .add(&partition.topic, reader.removed(self.first_offset_for(group, &partition), &in_process));
+            if committed.is_some() {
+                let end = passed.get_or_default(partition);
+                *end = reader.resumed_at().max(*end);
+            }
         }
-        for (partition, offset) in committed.into_iter().flatten() {
+
+        for (partition, offset) in &passed {
             match self.skipped_records(probe, group, partition, *offset) {
                 Some(counts) => account.add(&partition.topic, counts),
                 None => account.is_complete = false,
@@ -92,14 +99,14 @@ impl ScenarioRunner {
         account
     }
 
-    /// Counts the records below the offset `committed` that a group has not processed. Returns `None` if the partition has
+    /// Counts the records below the offset `end` that a group has not processed. Returns `None` if the partition has
     /// no running leader.
     fn skipped_records(
         &self,
         probe: &impl ClusterProbe,
         group: &str,
         partition: &TopicPartition,
-        committed: i64,
+        end: i64,
     ) -> Option<UnreadCounts> {
         let checkers = &self.observer.checkers;
         let at = checkers.find(&partition.topic, partition.partition);
@@ -111,12 +118,12 @@ impl ScenarioRunner {
             .cluster
             .partitions
             .contains_key(&(partition.topic.to_string(), partition.partition));
-        if committed <= 0 || !exists || at.is_some_and(|at| self.has_read_all(reader, at, committed)) {
+        if end <= 0 || !exists || at.is_some_and(|at| self.has_read_all(reader, at, end)) {
             return Some(reader.skipped(&Records::default()));
         }
 
         let log = probe.log_content(self, &partition.topic, partition.partition)?;
-        let bounds = self.first_offset_for(group, partition)..committed;
+        let bounds = self.first_offset_for(group, partition)..end;
         let mut passed = log.records(checkers.topic_id_of(partition), bounds);
         if let Some(at) = at {
             passed.remove_all(&self.observer.clients.processing.in_process(group, at));
