@@ -3,8 +3,6 @@
 use std::path::Path;
 
 use history::film::document::FilmMetadata;
-use history::film::format::Kind;
-use history::film::{Fate, Film, Message};
 use reports::RunReport;
 use serde_json::Value;
 use sim::runner::{self, RunOptions};
@@ -175,37 +173,4 @@ fn initial_settings_and_their_changes_are_recorded() {
         "{settings:?}"
     );
     assert!(facts(&film, "topic").any(|fact| fact["topic"] == "purchases" && fact["exists"] == true));
-}
-
-/// Returns the waits (message count, start and end) of a producer that created a message every 100 ms and got
-/// responses at the given times, in milliseconds.
-fn waits(responses: &[u64], change: impl Fn(&mut [Message])) -> Vec<(u64, u64, u64)> {
-    let ms = |at: u64| at * 1_000_000;
-    let one = |(number, answer): (usize, &u64)| Message {
-        created: ms(100 * (number as u64 + 1)),
-        completed: Some(ms(*answer)),
-        fate: Fate::Acknowledged,
-        ..Message::default()
-    };
-    let mut messages: Vec<Message> = responses.iter().enumerate().map(one).collect();
-    change(&mut messages);
-    let mut film = Film { messages: [(0, messages)].into(), ..Film::default() };
-    film.add_stalls();
-    let told = film.facts.iter().filter_map(|fact| match fact.kind {
-        Kind::Acknowledged { count, since, .. } => Some((count, since as u64, fact.at.0)),
-        _ => None,
-    });
-    told.map(|(count, since, until)| (count, since / 1_000, until / 1_000_000)).collect()
-}
-
-#[test]
-fn wait_ends_at_the_first_response_and_counts_all_waiting_messages() {
-    assert_eq!(waits(&[110, 1_500, 1_500, 1_501], |_| {}), [(3, 200, 1_500)]);
-}
-
-#[test]
-fn no_wait_is_reported_without_pending_or_acknowledged_messages() {
-    assert_eq!(waits(&[110, 210, 310], |_| {}), []);
-    assert_eq!(waits(&[110, 5_001], |messages| messages[1].created = 5_000_000_000), []);
-    assert_eq!(waits(&[110, 1_500], |messages| messages[1].fate = Fate::Failed), []);
 }

@@ -6,6 +6,7 @@
 
 mod cluster;
 pub mod film;
+pub mod messages;
 pub mod outage;
 pub mod run;
 

@@ -3,17 +3,16 @@
 use checkers::history::PartitionIndex;
 use checkers::ledger::Ledger;
 use checkers::suite::Checkers;
-use client::event::{SubmittedMessage, TransactionEnd};
+use client::ClientEvent;
+use client::event::TransactionEnd;
 use client::mirror::MirrorEventKind;
-use client::{ClientEvent, FailureOutcome};
 use scenario::Scenario;
 use wire::sorted::SortedSet;
-use world::{ProcEvent, SimEventKind, SimTime};
+use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Role};
 use crate::observer::groups::Processing;
-use crate::observer::latency::WaitingMessages;
 use crate::observer::stats::{ClientStats, LastError};
 
 /// The statistics of all clients and of their processes.
@@ -48,9 +47,8 @@ pub(super) struct ClientView {
     /// Number of messages created so far.
     pub made: u64,
     pub transactions: u64,
-    waiting: WaitingMessages,
-    /// The indexes of the processes that have been registered under this name.
-    processes: Vec<usize>,
+    /// The processes that have been registered under this name.
+    processes: Vec<ProcId>,
     /// Partitions assigned by the client's group.
     pub owned: SortedSet<PartitionIndex>,
 }
@@ -71,7 +69,6 @@ impl Clients {
             stats: ClientStats::new(longest_window),
             made: 0,
             transactions: 0,
-            waiting: WaitingMessages::default(),
             processes: Vec::new(),
             owned: SortedSet::new(),
         });
@@ -91,10 +88,8 @@ impl Clients {
         self.index_of(name).map(|index| &self.clients[index])
     }
 
-    /// Returns the waiting messages of each process of a client.
-    pub(crate) fn waiting(&self, name: &str) -> impl Iterator<Item = &WaitingMessages> + Clone + use<'_> {
-        let processes = self.get(name).map_or(&[][..], |client| client.processes.as_slice());
-        processes.iter().map(|index| &self.clients[*index].waiting)
+    pub(super) fn procs(&self, name: &str) -> &[ProcId] {
+        self.get(name).map_or(&[][..], |client| client.processes.as_slice())
     }
 
     /// Returns true if one of the scenario's consumers in a group has been started.
@@ -117,8 +112,8 @@ impl Clients {
         self.clients[role.identity.index].parent = role.parent;
         for index in [role.identity.index, role.parent] {
             let processes = &mut self.clients[index].processes;
-            if !processes.contains(&role.identity.index) {
-                processes.push(role.identity.index);
+            if !processes.contains(&role.proc) {
+                processes.push(role.proc);
             }
         }
         self.processing.register(role.identity.index, group);
@@ -165,7 +160,6 @@ impl Clients {
             self.count_processed_until(ledger, at);
             self.processing.client_exited(role.identity.index);
             self.clients[role.identity.index].owned.clear();
-            self.clients[role.identity.index].waiting = WaitingMessages::default();
         }
         match event {
             ProcEvent::Started { .. } => self.update_stats(role, |s| {
@@ -185,47 +179,20 @@ impl Clients {
         &self.clients[role.identity.index].name
     }
 
-    #[inline]
-    fn end_waits(&mut self, role: ClientRole, messages: &[SubmittedMessage]) {
-        if role.identity.producer.is_some() {
-            self.clients[role.identity.index].waiting.end(messages.iter().map(|message| message.number));
-        }
-    }
-
-    /// Updates the client's statistics.
+    /// Updates the client's statistics, except those that follow from the history of its messages.
     #[inline(always)]
     fn count(&mut self, judge: &mut Checkers, at: SimTime, role: ClientRole, event: &ClientEvent) {
         let index = role.identity.index;
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {
                 self.clients[index].made = first + u64::from(*count);
-                if role.identity.producer.is_some() {
-                    self.clients[index].waiting.begin(at.0, *first, *count);
-                }
-                self.update_stats(role, |s| s.sent += u64::from(*count));
             }
             ClientEvent::TransactionBegan { number, .. } => self.clients[index].transactions = number + 1,
-            ClientEvent::TransactionEnded { end, messages, .. } => {
-                let messages = messages.len() as u64;
-                self.update_stats(role, |s| match end {
-                    TransactionEnd::Committed => {
-                        s.committed += 1;
-                        s.ack(at.0, messages);
-                    }
-                    TransactionEnd::Aborted => s.aborted += 1,
-                    TransactionEnd::Indefinite => s.indefinite += messages,
-                });
-            }
-            ClientEvent::BatchAcked { records, .. } if !role.identity.transactional => {
-                self.end_waits(role, records);
-                self.update_stats(role, |s| {
-                    s.ack(at.0, records.len() as u64);
-                    for same_time in records.chunk_by(|one, next| one.at == next.at) {
-                        let latency = at.0.saturating_sub(same_time[0].at.0);
-                        s.latency(at.0, latency, same_time.len() as u64);
-                    }
-                });
-            }
+            ClientEvent::TransactionEnded { end, .. } => self.update_stats(role, |s| match end {
+                TransactionEnd::Committed => s.committed += 1,
+                TransactionEnd::Aborted => s.aborted += 1,
+                TransactionEnd::Indefinite => {}
+            }),
             ClientEvent::MessageUnencodable { number, problem } => {
                 self.unencodable.get_or_insert_with(|| UnencodableMessage {
                     client: self.clients[index].name.clone(),
@@ -233,19 +200,8 @@ impl Clients {
                     problem: problem.clone(),
                 });
             }
-            ClientEvent::BatchFailed { error, fate, records, .. } => {
-                self.end_waits(role, records);
-                let (count, error) = (records.len() as u64, *error);
-                self.update_stats(role, |s| {
-                    match fate {
-                        FailureOutcome::Failed => s.failed += count,
-                        FailureOutcome::Indefinite => s.indefinite += count,
-                    }
-                    s.last_error = Some(error.into());
-                });
-            }
             ClientEvent::BatchSent { .. } => self.update_stats(role, |s| s.has_sent_batch = true),
-            ClientEvent::BatchRetried { error, .. } => {
+            ClientEvent::BatchRetried { error, .. } | ClientEvent::BatchFailed { error, .. } => {
                 let error = *error;
                 self.update_stats(role, |s| s.last_error = Some(error.into()));
             }

@@ -1,4 +1,4 @@
-//! The latencies of a client: those of its acknowledged messages, and the waits that have not ended yet.
+//! The latencies of a client's acknowledged messages.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,7 +19,7 @@ pub(crate) struct Latencies {
     dropped_until: Option<u64>,
 }
 
-/// The latency of messages that were created together and sent in one batch.
+/// The latency of messages that were due together and sent in one batch.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     at: u64,
@@ -160,64 +160,6 @@ impl RankedLatencies {
     }
 }
 
-/// The messages of one producer process that have neither been acknowledged nor failed.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct WaitingMessages {
-    /// For each message from the number `first` on: when it was created, and whether it still waits.
-    messages: VecDeque<(u64, bool)>,
-    first: u64,
-    count: u64,
-    /// A message that is refused at once fails before its creation is reported.
-    failed_early: Vec<u64>,
-}
-
-impl WaitingMessages {
-    #[inline]
-    pub fn begin(&mut self, at: u64, first: u64, count: u32) {
-        if self.messages.is_empty() {
-            self.first = first;
-        }
-        (0..count).for_each(|_| self.messages.push_back((at, true)));
-        self.count += u64::from(count);
-
-        if !self.failed_early.is_empty() {
-            let failed = std::mem::take(&mut self.failed_early);
-            self.end(failed.into_iter());
-        }
-    }
-
-    #[inline]
-    pub fn end(&mut self, numbers: impl Iterator<Item = u64>) {
-        for number in numbers.filter(|number| *number >= self.first) {
-            match self.messages.get_mut((number - self.first) as usize) {
-                Some((_, waits)) => self.count -= u64::from(std::mem::take(waits)),
-                None => self.failed_early.push(number),
-            }
-        }
-
-        let ended = self.messages.iter().take_while(|(_, waits)| !waits).count();
-        self.messages.drain(..ended);
-        self.first += ended as u64;
-    }
-
-    /// Returns the number of waiting messages that were created before `time`.
-    pub fn count_before(&self, time: u64) -> u64 {
-        let split = self.messages.partition_point(|(at, _)| *at < time);
-        let waiting = |range| self.messages.range(range).filter(|(_, waits)| *waits).count() as u64;
-        // Count the shorter side.
-        if 2 * split < self.messages.len() {
-            waiting(0..split)
-        } else {
-            self.count - waiting(split..self.messages.len())
-        }
-    }
-
-    /// Returns when each waiting message was created, the oldest first.
-    pub fn creation_times(&self) -> impl Iterator<Item = u64> {
-        self.messages.iter().filter(|(_, waits)| *waits).map(|(at, _)| *at)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -264,19 +206,5 @@ mod tests {
         };
         assert_eq!(highest(MIN_SAMPLES as u64), Some(8_000));
         assert_eq!(highest(MIN_SAMPLES as u64 - 1), None);
-    }
-
-    #[test]
-    fn messages_wait_until_they_end_in_any_order() {
-        let mut waiting = WaitingMessages::default();
-        waiting.begin(10, 5, 2);
-        waiting.end([8].into_iter());
-        waiting.begin(20, 7, 3);
-        waiting.end([6].into_iter());
-
-        assert_eq!(waiting.creation_times().collect::<Vec<_>>(), [10, 20, 20]);
-        assert_eq!([10, 11, 21].map(|time| waiting.count_before(time)), [0, 1, 3]);
-        waiting.end([5, 7, 9].into_iter());
-        assert!(waiting.messages.is_empty());
     }
 }

@@ -24,6 +24,7 @@ pub(crate) mod latency;
 mod ledger;
 pub(crate) mod liveness_probes;
 pub mod logs;
+mod messages;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
 mod missing_feature;
@@ -264,7 +265,7 @@ impl Observer {
         let findings = self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation));
         let lost =
             self.cluster_ids().flat_map(|id| self.checkers_of(id).ledger.lost_messages().iter().copied());
-        Some(builder.finish(world, lost, &self.outages.history, findings))
+        Some(builder.finish(world, lost, &self.outages, findings))
     }
 
     /// Starts recording the clients' history for export.

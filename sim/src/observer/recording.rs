@@ -167,7 +167,7 @@ impl Watch {
                 let record = records.get(usize::try_from(self.offset? - base_offset).ok()?)?;
                 (FactKind::Acked(record.number), "is acknowledged".to_owned(), self.offset?.to_string())
             }
-            BatchRetried { partition, error, records } if self.is(partition) => {
+            BatchRetried { partition, error, records, .. } if self.is(partition) => {
                 let (first, last) = (records.first()?.number, records.last()?.number);
                 let text = format!("tries {} again after {error}", range(first as i64, last as i64));
                 (FactKind::Retried(first..=last), text, String::new())

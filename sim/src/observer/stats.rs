@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 
 use client::ReportedError;
+use history::messages::{EndedWait, MessageCounts};
 use scenario::condition::RateOf;
 use wire::ErrorCode;
+use world::SimTime;
 
 use super::latency::Latencies;
 
@@ -18,6 +20,8 @@ pub struct ClientStats {
     pub failed: u64,
     /// Messages that failed but may be in a log.
     pub indefinite: u64,
+    /// Messages of aborted transactions, without those that had failed.
+    pub aborted_messages: u64,
     pub received: u64,
     /// Records whose processing has finished.
     pub processed: u64,
@@ -80,6 +84,21 @@ impl ClientStats {
     pub(crate) fn end(&mut self, error: LastError, message: &str, illegal_state: bool) {
         self.last_error = Some(error);
         (self.fatal_error, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
+    }
+
+    /// Counts messages that have changed their state, and the latencies of those that were acknowledged.
+    #[inline(always)]
+    pub(super) fn count(&mut self, at: SimTime, counts: MessageCounts, waits: &[EndedWait]) {
+        self.sent += counts.sent;
+        self.failed += counts.failed;
+        self.indefinite += counts.indefinite;
+        self.aborted_messages += counts.aborted;
+        if counts.acked > 0 {
+            self.ack(at.0, counts.acked);
+        }
+        for wait in waits {
+            self.latency(at.0, at.since(wait.due).0, wait.count);
+        }
     }
 
     /// Records that `count` records were acknowledged at `at` (nanoseconds).

@@ -104,9 +104,9 @@ impl<S: Subscriber> Subscriber for Option<Box<S>> {
 
 /// Evaluates an expression for each subscriber of an observer. This is the only list of subscribers.
 ///
-/// A macro keeps the calls statically dispatched and lets them borrow single fields. The order matters in two
-/// places: the checkers assign the partition indexes that the statistics use, and the film must have an event
-/// before its timeline entry.
+/// A macro keeps the calls statically dispatched and lets them borrow single fields. The order matters in three
+/// places: the checkers assign the partition indexes that the statistics use, the film must have an event before
+/// its timeline entry, and the EDN history must have the outcomes of messages before the exit of their process.
 macro_rules! for_each_subscriber {
     ($observer:ident, |$subscriber:ident| $call:expr) => {
         for_each_subscriber!(@each $subscriber, $call;
@@ -115,6 +115,12 @@ macro_rules! for_each_subscriber {
             $observer.session_log,
             $observer.group_history,
             $observer.damage,
+            $crate::observer::messages::MessageCounter {
+                outages: &mut $observer.outages,
+                clients: &mut $observer.clients,
+                recorder: &mut $observer.recorder,
+                export: &mut $observer.export,
+            },
             $observer.export,
             $observer.coverage, *$observer.checkers,
             $observer.clients.counter(&mut $observer.checkers),

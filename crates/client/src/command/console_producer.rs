@@ -219,6 +219,7 @@ impl ConsoleProducer {
             if self.sync && !self.in_flight.is_empty() && self.blocked.is_none() {
                 return;
             }
+            let is_new = self.blocked.is_none();
             let (record, message) = match self.blocked.take() {
                 Some(blocked) => blocked,
                 None => match self.next_record(now, out) {
@@ -227,6 +228,9 @@ impl ConsoleProducer {
                 },
             };
             let index = *self.index.get_or_insert_with(|| self.producer.topic(&self.topic));
+            if is_new {
+                self.producer.announce(index, message.number, now.mono, out);
+            }
             let headers: Vec<(&str, Option<&[u8]>)> =
                 record.headers.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
             let new = NewRecord {

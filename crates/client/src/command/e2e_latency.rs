@@ -336,6 +336,9 @@ impl EndToEndLatency {
                 headers: &headers,
                 message: SubmittedMessage { number: self.latencies.len() as u64, at: now.mono },
             };
+            if !self.producer.is_blocked() {
+                self.producer.announce(self.topic, record.message.number, now.mono, out);
+            }
             // A rejected record still gets a result; a blocked one is sent again.
             sent.accepted = !matches!(
                 self.producer.send(now, self.topic, &record, out),

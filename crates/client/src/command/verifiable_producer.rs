@@ -214,6 +214,8 @@ pub(super) struct VerifiableProducer {
     created_count: u64,
     /// The record on which `send` is blocked.
     blocked: Option<SubmittedMessage>,
+    /// The start of the blocked `send` with which the application fell behind its rate, until it has caught up.
+    behind_since: Option<Instant>,
     acked: u64,
     /// Time at which the next records are due.
     next_send_at: Option<Instant>,
@@ -298,6 +300,7 @@ impl VerifiableProducer {
             start: now,
             created_count: 0,
             blocked: None,
+            behind_since: None,
             acked: 0,
             next_send_at: None,
             closing: None,
@@ -335,14 +338,18 @@ impl VerifiableProducer {
                     let due = self.start.mono + Nanos(after);
                     if due > now.mono {
                         self.next_send_at = Some(due);
+                        self.behind_since = None;
                         return;
                     }
+                    let due = self.throughput.and(self.behind_since).map_or(now.mono, |since| due.max(since));
+                    self.producer.announce(self.topic, self.created_count, due, out);
                     self.created_count += 1;
                     SubmittedMessage { number: self.created_count - 1, at: now.mono }
                 }
             };
             if let Err(SendError::Blocked) = self.send(now, made, out) {
                 self.blocked = Some(made);
+                self.behind_since.get_or_insert(now.mono);
                 return;
             }
         }

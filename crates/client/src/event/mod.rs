@@ -68,7 +68,7 @@ impl ReportedError {
 pub struct SubmittedMessage {
     /// `N` of `NAME-N`; for other producers, the caller's number.
     pub number: u64,
-    /// Time of the `send` call; latencies are measured from here.
+    /// Time of the `send` call.
     pub at: Instant,
 }
 
@@ -202,14 +202,25 @@ pub enum TransactionEnd {
 #[derive(Clone, Debug, PartialEq, Eq, strum::IntoStaticStr, strum::VariantNames)]
 pub enum ClientEvent {
     // --- producers
-    /// Messages `first`, `first + 1`, … were handed to the producer.
+    /// Messages `first`, `first + 1`, … were handed to the producer. It precedes their outcomes.
     MessagesMade {
         topic: Arc<str>,
         /// Number of the first message.
         first: u64,
         count: u32,
+        /// When the application wanted to send them: now, unless a blocked `send` has held them up. Latencies are
+        /// measured from here.
+        due: Instant,
+        /// The producer's `linger.ms`.
+        linger: Nanos,
     },
-    /// The message with this number, which is about to be made, has a name of its own.
+    /// A transactional client waits in `send`. It reports the message as made only if that call succeeds.
+    SendBlocked {
+        topic: Arc<str>,
+        number: u64,
+        linger: Nanos,
+    },
+    /// The message with this number, which is being made, has a name of its own.
     MessageNamed {
         number: u64,
         message: NamedMessage,
@@ -227,6 +238,8 @@ pub enum ClientEvent {
     BatchRetried {
         partition: TopicPartition,
         error: ErrorCode,
+        /// True if this attempt or an earlier one may have been appended.
+        maybe_appended: bool,
         records: Arc<[SubmittedMessage]>,
     },
     /// A batch was rejected with MESSAGE_TOO_LARGE, and its messages will be sent again in smaller batches.

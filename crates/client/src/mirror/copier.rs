@@ -328,7 +328,7 @@ impl Copier {
                 ClientEvent::PositionReset { partition: source, from, to, reason } => {
                     cx.event(|| MirrorEventKind::SourceReset { source, from, to, reason });
                 }
-                ClientEvent::BatchRetried { partition: target, error, records } => {
+                ClientEvent::BatchRetried { partition: target, error, records, .. } => {
                     let Some(&index) = self.by_target.get(&target) else { continue };
                     let source = self.partitions[index].source.clone();
                     cx.event(|| MirrorEventKind::Retried { source, target, error, records });

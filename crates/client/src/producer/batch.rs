@@ -273,6 +273,13 @@ impl ProducerBatch {
         }
     }
 
+    pub fn first_message(&self) -> Option<&SubmittedMessage> {
+        match &self.body {
+            Body::Open { messages, .. } => messages.first(),
+            Body::Closed { messages, .. } => messages.first(),
+        }
+    }
+
     pub fn messages(&self) -> Arc<[SubmittedMessage]> {
         match &self.body {
             Body::Open { messages, .. } => messages.as_slice().into(),

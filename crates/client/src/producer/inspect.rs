@@ -36,21 +36,9 @@ impl Producer {
         self.blocked_since
     }
 
-    /// Returns the number of messages without an outcome, including one that is blocked in `send`.
-    pub fn pending_messages(&self) -> u64 {
-        self.accumulator.pending_messages() + u64::from(self.blocked_since.is_some())
-    }
-
-    /// Returns the partitions of the messages without an outcome.
-    pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.accumulator.pending_partitions()
-    }
-
-    /// Returns the last pause before a request for a producer id or a transaction is retried. It may have ended.
-    pub fn last_backoff(&self) -> Option<Timer> {
-        let of_transaction = self.transactions.as_ref().and_then(|it| it.retry_at);
-        let end = self.idempotence.retry_at.max(of_transaction)?;
-        Some(Timer::ending(end, self.config.common.retry_backoff.initial, TimerSetting::RetryBackoff))
+    /// Returns each partition with a batch that waits to be sent, and the number of its first such message.
+    pub fn first_queued_messages(&self) -> impl Iterator<Item = (i32, u64)> {
+        self.accumulator.first_queued_messages()
     }
 
     /// Returns true if the producer is idempotent, and sends nothing until a broker has given it an id.

@@ -46,7 +46,7 @@ use crate::backoff::fork;
 use crate::config::ProducerConfig;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, FailureOutcome, Receipt, SubmittedMessage};
-use crate::io::{Input, Outputs};
+use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
 use accumulator::{Accumulator, SlotIndex};
@@ -253,6 +253,30 @@ impl Producer {
     pub(crate) fn partition_count(&self, topic: TopicIndex) -> Result<usize, ErrorCode> {
         let topic = self.net.metadata.topic(topic);
         if topic.partitions.is_empty() { Err(topic.error) } else { Ok(topic.partitions.len()) }
+    }
+
+    /// Emits [`ClientEvent::MessagesMade`] for a message. Call it before the first [`Producer::send`] of that message.
+    pub(crate) fn announce(&self, topic: TopicIndex, number: u64, due: Instant, out: &mut Outputs) {
+        match out.items.last_mut() {
+            Some(Output::Event(ClientEvent::MessagesMade { first, count, due: earlier, .. }))
+                if *earlier == due && *first + u64::from(*count) == number =>
+            {
+                *count += 1;
+            }
+            _ => out.event(|| self.messages_made(topic, number, 1, due)),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn messages_made(
+        &self,
+        topic: TopicIndex,
+        first: u64,
+        count: u32,
+        due: Instant,
+    ) -> ClientEvent {
+        let topic = self.net.metadata.topic(topic).name.clone();
+        ClientEvent::MessagesMade { topic, first, count, due, linger: self.config.linger }
     }
 
     /// Submits a record and returns its partition.

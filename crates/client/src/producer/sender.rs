@@ -352,6 +352,7 @@ impl Producer {
         out.event(|| ClientEvent::BatchRetried {
             partition: self.accumulator.slot(slot).partition.clone(),
             error: result.error,
+            maybe_appended: batch.maybe_appended,
             records: batch.messages(),
         });
         self.accumulator.requeue(now, slot, batch, &self.net.metadata, &mut self.rng);

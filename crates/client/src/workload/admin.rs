@@ -10,6 +10,7 @@ use wire::sorted::SortedSet;
 
 use crate::Rng;
 use crate::command::{CommandProcess, CommandSpec};
+use crate::event::ClientEvent;
 use crate::io::{Input, Output, Outputs};
 
 /// Configuration of a scenario's admin client.
@@ -86,6 +87,7 @@ impl AdminClient {
             self.open.remove(conn);
         }
         let first = out.items.len();
+        let has_producer = command.producer().is_some();
         command.handle(now, input, codecs, out);
         let mut ended = false;
         for output in &out.items[first..] {
@@ -104,6 +106,10 @@ impl AdminClient {
             out.items.retain(|output| !matches!(output, Output::Exit { .. }));
             out.items.extend(core::mem::take(&mut self.open).into_iter().map(|conn| Output::Close { conn }));
             self.running = None;
+            // A tool that throws leaves messages without an outcome, and their waits end here.
+            if has_producer {
+                out.event(|| ClientEvent::ClientClosed);
+            }
             let (low, high) = self.spec.every;
             let pause = low.0 + self.rng.next_u64() % (high.0 - low.0 + 1);
             self.next_run = Some(now.mono + Nanos(pause));

@@ -65,13 +65,16 @@ pub struct ProducerClient {
     due: Option<Instant>,
     /// Creation time of the message that is blocked in `send`.
     blocked_since: Option<Instant>,
+    /// The start of the blocked `send` with which the application fell behind its rate, until it has caught up.
+    behind_since: Option<Instant>,
     stopping: bool,
     exited: bool,
     deadline: Option<Instant>,
     value: NumberedText,
     key: NumberedText,
-    /// The messages from standard input that `send` has not accepted yet. The first may be the blocked one.
-    named: VecDeque<NamedMessage>,
+    /// The messages from standard input that `send` has not accepted yet, each with the time of its arrival. The first
+    /// may be the blocked one.
+    named: VecDeque<(NamedMessage, Instant)>,
     /// True if the template's values are the names of the messages.
     values_are_names: bool,
 }
@@ -93,6 +96,7 @@ impl ProducerClient {
             created: 0,
             due: None,
             blocked_since: None,
+            behind_since: None,
             stopping: false,
             exited: false,
             deadline: None,
@@ -115,7 +119,7 @@ impl ProducerClient {
                 self.topic = Some(self.producer.topic(&self.spec.topic));
             }
             Input::Stop => self.stop(),
-            Input::Stdin { ref bytes } => self.queue_named(bytes),
+            Input::Stdin { ref bytes } => self.queue_named(now, bytes),
             _ => {}
         }
         self.producer.handle_owned(now, input, codecs, out);
@@ -152,40 +156,68 @@ impl ProducerClient {
     }
 
     #[cold]
-    fn queue_named(&mut self, lines: &[u8]) {
+    fn queue_named(&mut self, now: Now, lines: &[u8]) {
         assert_eq!(self.spec.count, Some(0), "only a producer without messages of its own sends named ones");
-        self.named.extend(String::from_utf8_lossy(lines).lines().map(NamedMessage::from_line));
+        let text = String::from_utf8_lossy(lines);
+        self.named.extend(text.lines().map(|line| (NamedMessage::from_line(line), now.mono)));
     }
 
     fn send_due(&mut self, now: Now, out: &mut Outputs) {
         let Some(topic) = self.topic else { return };
-        let first = self.next_message();
-        let mut count = 0;
         if let Some(since) = self.blocked_since.take() {
+            let message = SubmittedMessage { number: self.next_message() - 1, at: since };
+            self.behind_since.get_or_insert(since);
             if self.stopping {
-                self.producer.abandon(topic, SubmittedMessage { number: first - 1, at: since }, out);
+                self.producer.abandon(topic, message, out);
             } else if self.named.is_empty() {
-                self.send(now, topic, first - 1, since, out);
+                self.send(now, topic, message.number, since, out);
             } else {
-                self.send_named(now, topic, SubmittedMessage { number: first - 1, at: since }, out);
+                self.send_named(now, topic, message, out);
             }
         }
         if !self.named.is_empty() {
-            count += self.make_named(now, topic, out);
+            self.make_named(now, topic, out);
         }
-        while !self.stopping && self.blocked_since.is_none() && self.due.is_some_and(|due| due <= now.mono) {
+
+        while let Some(scheduled) = self.next_send_until(now.mono) {
+            // The messages behind a blocked `send` have been waiting too, each since the time of its own tick.
+            let due = self
+                .behind_since
+                .map_or(now.mono, |since| self.round_to_tick(scheduled).clamp(since, now.mono));
+            self.make_messages(now, topic, due, out);
+        }
+
+        if self.blocked_since.is_none() {
+            self.behind_since = None;
+            if self.due.is_none() {
+                self.producer.flush();
+            }
+        }
+    }
+
+    /// Returns the scheduled time of the next message, if that is no later than `time` and the application can send.
+    #[inline(always)]
+    fn next_send_until(&self, time: Instant) -> Option<Instant> {
+        self.due.filter(|due| *due <= time && !self.stopping && self.blocked_since.is_none())
+    }
+
+    /// Sends the messages that are scheduled up to `due`, until `send` blocks.
+    #[inline(always)]
+    fn make_messages(&mut self, now: Now, topic: TopicIndex, due: Instant, out: &mut Outputs) {
+        let first = self.next_message();
+        let position = out.items.len();
+        let mut count = 0;
+        while self.next_send_until(due).is_some() {
             let number = self.next_message();
             self.created += 1;
             self.due = self.next_due();
             count += 1;
             self.send(now, topic, number, now.mono, out);
         }
-        if count > 0 {
-            out.event(|| ClientEvent::MessagesMade { topic: self.spec.topic.clone(), first, count });
-        }
-        let all_sent = self.due.is_none() && self.blocked_since.is_none();
-        if all_sent {
-            self.producer.flush();
+
+        // The event goes before the failures of messages that `send` has refused.
+        if out.events_wanted {
+            out.items.insert(position, self.producer.messages_made(topic, first, count, due).into());
         }
     }
 
@@ -209,27 +241,26 @@ impl ProducerClient {
         }
     }
 
-    /// Sends the named messages until `send` blocks, and returns how many it has made.
+    /// Sends the named messages until `send` blocks.
     #[cold]
-    fn make_named(&mut self, now: Now, topic: TopicIndex, out: &mut Outputs) -> u32 {
-        let mut count = 0;
+    fn make_named(&mut self, now: Now, topic: TopicIndex, out: &mut Outputs) {
         while !self.stopping
             && self.blocked_since.is_none()
-            && let Some(message) = self.named.front()
+            && let Some((message, due)) = self.named.front()
         {
             let number = self.next_message();
             out.event(|| ClientEvent::MessageNamed { number, message: message.clone() });
+            self.producer.announce(topic, number, *due, out);
             self.created += 1;
-            count += 1;
             self.send_named(now, topic, SubmittedMessage { number, at: now.mono }, out);
         }
-        count
     }
 
     /// Sends the first of the named messages, which stays in the queue if `send` blocks.
     #[cold]
     fn send_named(&mut self, now: Now, topic: TopicIndex, message: SubmittedMessage, out: &mut Outputs) {
-        let NamedMessage { name, key } = self.named.front().expect("the caller has found a named message");
+        let (NamedMessage { name, key }, _) =
+            self.named.front().expect("the caller has found a named message");
         let id = format!("{}-{}", self.spec.name, message.number);
         let record = NewRecord {
             partition: self.spec.partition,

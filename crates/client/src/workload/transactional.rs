@@ -130,6 +130,8 @@ pub struct TransactionalClient {
     /// Number of the transaction's first record, and the count of records submitted so far.
     first: u64,
     sent: u64,
+    /// Number of the last record of the transaction whose `send` has blocked.
+    last_blocked: Option<u64>,
     transaction: u64,
     polls: u64,
     stop_requested: bool,
@@ -193,6 +195,7 @@ impl TransactionalClient {
             revoked: SortedSet::new(),
             first: spec.first.0,
             sent: 0,
+            last_blocked: None,
             transaction: spec.first.1,
             polls: 0,
             stop_requested: false,
@@ -432,6 +435,7 @@ impl TransactionalClient {
         self.revoked.clear();
         self.first += self.sent;
         self.sent = 0;
+        self.last_blocked = None;
         let (transactional_id, number) = (self.id.clone(), self.transaction);
         out.event(|| ClientEvent::TransactionBegan { transactional_id, number });
         self.state = State::Working { record: 0, until: now.mono + self.begin_record(0, out) };
@@ -467,14 +471,14 @@ impl TransactionalClient {
         let (mut record, mut due) = (from, until);
         while record < self.batch.len() && due <= now.mono {
             if let Some(fatal) = self.poisoned(record).filter(|it| it.effect == PoisonEffect::Fatal) {
-                self.emit_processed(from..record, started_at, out);
+                self.emit_processed(now, from..record, started_at, out);
                 return self.crash(&fatal, out);
             }
             match self.send(now, record, out) {
                 Ok(_) => {}
                 Err(SendError::Blocked) => break,
                 Err(SendError::Rejected(error)) => {
-                    self.emit_processed(from..record, started_at, out);
+                    self.emit_processed(now, from..record, started_at, out);
                     // The next transaction would fail on the same record, in a busy loop.
                     if matches!(error.code, ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::INVALID_TOPIC_EXCEPTION)
                     {
@@ -487,8 +491,11 @@ impl TransactionalClient {
             record += 1;
             due += self.begin_record(record, out);
         }
-        self.emit_processed(from..record, started_at, out);
+        self.emit_processed(now, from..record, started_at, out);
         if record < self.batch.len() {
+            if due <= now.mono {
+                self.emit_blocked(out);
+            }
             self.state = State::Working { record, until: due };
             return record > from;
         }
@@ -531,9 +538,19 @@ impl TransactionalClient {
         self.producer.send(now, to, &new, out)
     }
 
+    /// Reports that the `send` of the next record is blocked, once for each call.
+    fn emit_blocked(&mut self, out: &mut Outputs) {
+        let number = self.first + self.sent;
+        if self.last_blocked.replace(number) != Some(number) {
+            let linger = self.producer.config().linger;
+            out.event(|| ClientEvent::SendBlocked { topic: self.spec.to.clone(), number, linger });
+        }
+    }
+
     /// Emits the events for records of the batch that have now been processed.
     fn emit_processed(
         &mut self,
+        now: Now,
         records: core::ops::Range<usize>,
         mut started_at: Instant,
         out: &mut Outputs,
@@ -543,7 +560,8 @@ impl TransactionalClient {
         }
         self.polls += 1;
         let (first, count) = (self.first + self.sent - records.len() as u64, records.len() as u32);
-        out.event(|| ClientEvent::MessagesMade { topic: self.spec.to.clone(), first, count });
+        let to = self.to.expect("the output topic is registered on Input::Start");
+        out.event(|| self.producer.messages_made(to, first, count, now.mono));
         let are_alike = |a: &SourceRecord, b: &SourceRecord| {
             a.partition == b.partition
                 && a.epoch.topic_id == b.epoch.topic_id

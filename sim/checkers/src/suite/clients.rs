@@ -133,7 +133,7 @@ impl Checkers {
             ClientEvent::BatchSplit { records } => {
                 self.resends.split(producer, records.iter().map(|record| record.number as u32))
             }
-            ClientEvent::BatchRetried { partition, error, records } => {
+            ClientEvent::BatchRetried { partition, error, records, .. } => {
                 self.retried(producer, partition, *error, records)
             }
             _ => {}

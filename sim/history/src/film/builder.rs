@@ -16,6 +16,7 @@ use super::fact::{self, Fact};
 use super::format::{Focus, Kind, Micros};
 use super::messages::Messages;
 use super::{Fate, Film};
+use crate::outage::Outages;
 use crate::run::{Fault, RunHistory};
 
 /// An event with the identity of its process.
@@ -373,7 +374,7 @@ impl FilmBuilder {
         mut self,
         world: &mut World,
         lost: impl Iterator<Item = Known>,
-        history: &RunHistory,
+        outages: &Outages,
         findings: impl Iterator<Item = (ClusterId, &'a Violation)>,
     ) -> Film {
         self.record_queued_messages(world);
@@ -389,7 +390,7 @@ impl FilmBuilder {
         let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
         film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
         film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();
-        self.complete(world.now(), history, findings)
+        self.complete(world.now(), &outages.history, outages, findings)
     }
 
     /// Derives the facts and causes that need the whole recording.
@@ -397,6 +398,7 @@ impl FilmBuilder {
         self,
         end: world::SimTime,
         history: &RunHistory,
+        outages: &Outages,
         findings: impl Iterator<Item = (ClusterId, &'a Violation)>,
     ) -> Film {
         let index = |(cluster, subject): (ClusterId, &Subject)| match subject {
@@ -423,7 +425,7 @@ impl FilmBuilder {
             .filter_map(|(index, (partition, it))| Some((index, film.append_time((*partition)?, it)?)))
             .collect();
         film.messages = self.messages.0;
-        film.add_stalls();
+        film.add_stalls(&outages.reports(world::SimTime::ZERO, end));
         film.number_violations();
         film.date_silences(history);
         film.find_causes(history, &findings);

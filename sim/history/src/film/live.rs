@@ -8,10 +8,12 @@ use checkers::program::{Operations, Outcome};
 use reports::{Tone, VerbKind};
 use scenario::{BROKER_PORT, ClusterId};
 use wire::sans_io::ConnId;
+use wire::sans_io::Nanos;
 use wire::{Reader, Rope};
 use world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
+use crate::outage::Outages;
 use crate::run::{Fault, RunHistory};
 
 /// A film under construction. Its calls must be in the order of their times.
@@ -129,6 +131,7 @@ impl LiveFilm {
         history: &RunHistory,
         findings: impl Iterator<Item = &'a Violation>,
     ) -> Film {
+        let mut outages = Outages::default();
         for send in &operations.sends {
             let fate = match (send.outcome, send.transaction) {
                 _ if send.is_lost => Fate::Lost,
@@ -145,6 +148,14 @@ impl LiveFilm {
                 (send.offset.or(send.found_at.first().copied()), send.completed.map(|at| at.0));
             let message = Message { created: send.sent.0, completed, partition, offset, fate };
             self.builder.messages.0.entry(proc).or_default().push(message);
+
+            if let Some(at) = send.completed.filter(|_| matches!(send.outcome, Outcome::Acknowledged)) {
+                let proc = world::ProcId(proc);
+                outages.watch_messages(proc, &send.process);
+                let numbers =
+                    outages.on_messages_due(proc, &send.partition.topic, None, send.sent, Nanos::ZERO, 1);
+                outages.on_messages_acked(at, proc, &send.partition, numbers);
+            }
         }
         let mut polls: Vec<_> = operations.polls.iter().collect();
         polls.sort_by_key(|poll| poll.received);
@@ -155,6 +166,6 @@ impl LiveFilm {
                 self.builder.film.reads.push([at, proc, partition.into(), run[0].0, run[run.len() - 1].0]);
             }
         }
-        self.builder.complete(end, history, findings.map(|it| (ClusterId::FIRST, it)))
+        self.builder.complete(end, history, &outages, findings.map(|it| (ClusterId::FIRST, it)))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use client::{ClientEvent, FailureOutcome, SubmittedMessage, TopicPartition};
 use scenario::ClusterId;
 use world::ProcId;
 
@@ -36,6 +36,15 @@ impl Fate {
     /// The names in the JSON document, indexed by discriminant.
     pub const NAMES: [&str; 7] =
         ["open", "acknowledged", "failed", "indefinite", "lost", "committed", "aborted"];
+}
+
+impl From<FailureOutcome> for Fate {
+    fn from(outcome: FailureOutcome) -> Fate {
+        match outcome {
+            FailureOutcome::Failed => Fate::Failed,
+            FailureOutcome::Indefinite => Fate::Indefinite,
+        }
+    }
 }
 
 /// A produced message. Times are in nanoseconds of virtual time.
@@ -113,6 +122,16 @@ impl FilmBuilder {
         }
     }
 
+    /// Records the outcomes of the messages that were pending when their process ended. They never get a response.
+    pub fn on_producer_exit(&mut self, proc: u32, outcomes: &[(u64, FailureOutcome)]) {
+        let Some(messages) = self.messages.0.get_mut(&proc) else { return };
+        for (number, outcome) in outcomes {
+            if let Some(message) = messages.get_mut(*number as usize) {
+                message.fate = Fate::from(*outcome);
+            }
+        }
+    }
+
     /// Handles a producer's event about its messages.
     pub(super) fn on_producer_event(&mut self, now: u64, proc: u32, event: &ClientEvent) {
         match event {
@@ -142,10 +161,7 @@ impl FilmBuilder {
                 });
             }
             ClientEvent::BatchFailed { fate, records, .. } => {
-                let fate = match fate {
-                    client::FailureOutcome::Failed => Fate::Failed,
-                    client::FailureOutcome::Indefinite => Fate::Indefinite,
-                };
+                let fate = Fate::from(*fate);
                 self.messages.update_each(proc, records, |_, message| {
                     (message.completed, message.fate) = (Some(now), fate)
                 });
@@ -157,7 +173,11 @@ impl FilmBuilder {
                     TransactionEnd::Indefinite => Fate::Indefinite,
                 };
                 for number in messages {
-                    if let Some(message) = self.messages.get_mut(proc, *number) {
+                    let message = self.messages.get_mut(proc, *number);
+                    // A message that has failed keeps that outcome, as in the counts of its client.
+                    if let Some(message) =
+                        message.filter(|it| !matches!(it.fate, Fate::Failed | Fate::Indefinite))
+                    {
                         message.fate = fate;
                     }
                 }

@@ -22,11 +22,12 @@ const MIN_COMMIT_FAILURES: Nanos = Nanos::from_secs(4);
 pub(super) struct Pace {
     /// True if there are so many clients that causes are looked up less often.
     pub is_relaxed: bool,
-    /// False after the last step, when the runner itself stops clients and restarts nodes, unless the recovery is slow.
+    /// False while no new outage may begin.
     pub may_open: bool,
 }
 
 /// Who has an outage.
+#[derive(Clone)]
 pub(super) struct Subject {
     pub client: String,
     pub group: Option<String>,
@@ -100,6 +101,24 @@ impl Interval {
         }
     }
 
+    pub fn partitions(&self) -> &[TopicPartition] {
+        &self.partitions
+    }
+
+    /// Returns true if the cause has been looked up.
+    pub fn has_cause(&self) -> bool {
+        self.current.is_some()
+    }
+
+    /// Takes over what was looked up for a wait before it became this outage.
+    pub fn adopt_causes(&mut self, wait: Interval) {
+        assert!(!self.has_cause(), "no cause is overwritten");
+        self.cluster_prefix = wait.cluster_prefix;
+        self.errors.waited = wait.errors.waited;
+        self.phases = wait.phases;
+        self.current = wait.current;
+    }
+
     /// Takes in a later outage of the same client, which a wait has joined to this one.
     pub fn absorb(&mut self, later: Interval) {
         assert!(self.to <= later.from, "the outages were apart");
@@ -146,9 +165,7 @@ impl Interval {
         fate: FailureOutcome,
         count: u64,
     ) {
-        self.to = batch.at;
         self.last_failure = Some(batch.at);
-        self.messages += count;
 
         // The abort that follows a refusal fails the other batches of the transaction with a mere `KafkaException`.
         let is_consequence = batch.error == ErrorCode::UNKNOWN_SERVER_ERROR;
@@ -328,17 +345,6 @@ impl Log {
         if self.0.len() > MAX_OUTAGES {
             self.0.sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
             self.0.truncate(MAX_OUTAGES * 3 / 4);
-        }
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Takes over the outages of a client that has recovered after all.
-    pub fn add_recovered(&mut self, outages: Log) {
-        for outage in outages.0 {
-            self.add(Some(OutageReport { ended: true, ..outage }));
         }
     }
 

@@ -1,8 +1,10 @@
 //! Finds the outages of a run, and their causes.
 //!
-//! A few times in each virtual second, [`Outages`] looks at the oldest unacknowledged batch of each producer and at the
-//! oldest unread record of each consumer. That is all that a run without outages pays. While a client is overdue, the
-//! module `cause` asks the client and the nodes what they wait for, and follows the answers to a step or a setting.
+//! A client has an outage on a partition while a message of that partition is late: it has failed, or it waits a second
+//! or more for the client. `writers` and `readers` find the late messages in the events, and `waits` merges them.
+//!
+//! Only the causes are sampled, a few times in each virtual second. While a client is overdue, the module `cause` asks
+//! the client and the nodes what they wait for, and follows the answers to a step or a setting.
 //! [`RunHistory`] keeps the few past events that this needs. Nothing here changes the world.
 
 mod calls;
@@ -31,7 +33,7 @@ use interval::{Interval, Log};
 use readers::Readers;
 pub use view::RunView;
 use view::Sources;
-use writers::Writer;
+use writers::Writers;
 
 /// The shortest wait that is an outage.
 const MIN_OUTAGE: Nanos = Nanos::from_secs(1);
@@ -45,7 +47,7 @@ pub struct Outages {
     pub history: RunHistory,
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
-    /// True while an outage is open, so that acknowledgements and polls matter.
+    /// True while an outage is open, so that polls matter.
     is_alert: bool,
     detector: Detector,
 }
@@ -53,6 +55,7 @@ pub struct Outages {
 #[derive(Clone, Default)]
 struct Detector {
     clients: Vec<Watched>,
+    writers: Writers,
     readers: Readers,
     log: Log,
 }
@@ -63,9 +66,6 @@ struct Watched {
     proc: ProcId,
     name: Arc<str>,
     cluster: ClusterId,
-    writer: Writer,
-    /// The producer's outages that lasted until its process ended. It has recovered if a later one gets an acknowledgement.
-    interrupted: Log,
     call: BlockingCall,
     /// Index in [`Readers`], once the process is known to consume.
     reader: Option<usize>,
@@ -80,8 +80,9 @@ impl Outages {
     #[inline(always)]
     pub fn wants(&self, event: &ClientEvent) -> bool {
         match event {
-            ClientEvent::BatchSent { .. } => false,
-            ClientEvent::MessagesMade { .. } | ClientEvent::BatchAcked { .. } => self.is_alert,
+            ClientEvent::MessagesMade { .. }
+            | ClientEvent::BatchSent { .. }
+            | ClientEvent::BatchAcked { .. } => false,
             ClientEvent::Polled(polled) => self.is_alert || polled.per_record.0 > 0,
             _ => true,
         }
@@ -89,19 +90,11 @@ impl Outages {
 
     #[inline(never)]
     pub fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
-        let Detector { clients, readers, log } = &mut self.detector;
+        let Detector { clients, readers, .. } = &mut self.detector;
         let Ok(index) = clients.binary_search_by_key(&proc, |client| client.proc) else { return };
         let client = &mut clients[index];
         self.history.on_client_event(at, proc, event);
-        if matches!(event, ClientEvent::BatchAcked { .. }) && !client.interrupted.is_empty() {
-            log.add_recovered(std::mem::take(&mut client.interrupted));
-        }
         let is_urgent = match event {
-            ClientEvent::MessagesMade { .. }
-            | ClientEvent::BatchAcked { .. }
-            | ClientEvent::BatchFailed { .. } => {
-                client.writer.on_event(at, event, self.history.process(proc))
-            }
             ClientEvent::Polled(_) | ClientEvent::PositionReset { .. } => {
                 client.reader.is_some_and(|reader| readers.on_event(reader, at, proc, event))
             }
@@ -148,6 +141,7 @@ impl Outages {
         (proc, name, cluster): (ProcId, &Arc<str>, ClusterId),
         event: &ProcEvent,
     ) {
+        self.watch_messages(proc, name);
         let detector = &mut self.detector;
         let found = detector.clients.binary_search_by_key(&proc, |client| client.proc);
         match (event, found) {
@@ -162,14 +156,11 @@ impl Outages {
                 }
             }
             (ProcEvent::Started { .. }, Err(index)) => {
-                let (name, writer, call) = (name.clone(), Writer::default(), BlockingCall::default());
                 let client = Watched {
                     proc,
-                    name,
+                    name: name.clone(),
                     cluster,
-                    writer,
-                    call,
-                    interrupted: Log::default(),
+                    call: BlockingCall::default(),
                     reader: None,
                     commits: None,
                     crash: None,
@@ -188,18 +179,22 @@ impl Outages {
 
     /// Returns all outages in the order of their start. Those that are open last until `now`.
     pub fn reports(&self, origin: SimTime, now: SimTime) -> Vec<OutageReport> {
-        self.detector.log.reports(self.open_outages(now), origin)
+        let mut open = self.open_outages(now);
+        open.extend(self.detector.writers.iter().flat_map(|writer| writer.reports(now, self.may_open())));
+        self.detector.log.reports(open, origin)
+    }
+
+    /// Returns false after the last step, when the runner itself stops clients and restarts nodes, unless the recovery is
+    /// slow.
+    fn may_open(&self) -> bool {
+        !self.history.is_finishing() || self.history.is_recovery_slow
     }
 
     fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
         let Detector { clients, readers, .. } = &self.detector;
         let mut open = readers.open_outages(now);
-        open.extend(clients.iter().flat_map(|client| client.interrupted.iter().cloned()));
-        for client in
-            clients.iter().filter(|it| it.writer.is_open() || it.commits.is_some() || it.crash.is_some())
-        {
+        for client in clients.iter().filter(|it| it.commits.is_some() || it.crash.is_some()) {
             let subject = client.subject(readers);
-            open.extend(client.writer.open_outage(&subject, now));
             open.extend(client.commits.clone().and_then(|commits| commits.finish(&subject, false)));
             open.extend(client.crash.clone().and_then(|mut crash| {
                 crash.to = now;
@@ -218,15 +213,16 @@ impl Outages {
             .iter()
             .chain(&open)
             .filter(|outage| selects(&outage.client, outage.group.as_deref()));
-        selected.map(OutageReport::seconds).fold(0.0, f64::max)
+        let is_selected = |subject: &interval::Subject| selects(&subject.client, subject.group.as_deref());
+        let writers =
+            self.detector.writers.iter().filter(|writer| writer.subject.as_ref().is_some_and(is_selected));
+        let of_writers =
+            writers.map(|writer| interval::seconds(SimTime(writer.longest(now, self.may_open()).0)));
+        selected.map(OutageReport::seconds).chain(of_writers).fold(0.0, f64::max)
     }
 }
 
 impl Watched {
-    fn awaits_ack(&self) -> bool {
-        self.writer.is_open() || !self.interrupted.is_empty()
-    }
-
     fn subject(&self, readers: &Readers) -> interval::Subject {
         let group = self.reader.and_then(|reader| readers.group_name(reader));
         interval::Subject { client: self.name.to_string(), group }
@@ -249,12 +245,9 @@ impl Detector {
         }
     }
 
-    fn sample(&mut self, sources: Sources<'_>) {
+    fn sample(&mut self, sources: Sources<'_>, may_open: bool) {
         let world = sources.world;
-        let pace = interval::Pace {
-            is_relaxed: self.clients.len() > MANY_CLIENTS,
-            may_open: !sources.history.is_finishing() || sources.history.is_recovery_slow,
-        };
+        let pace = interval::Pace { is_relaxed: self.clients.len() > MANY_CLIENTS, may_open };
         for client in &mut self.clients {
             let process = world.client(client.proc);
             if client.reader.is_none() && process.is_some_and(|process| process.consumer().is_some()) {
@@ -263,24 +256,21 @@ impl Detector {
             if client.call.is_overdue(process, world.now()) {
                 client.call.sample(&Diagnosis::new(sources, client.cluster), client.proc, pace);
             }
-            let producer = process.and_then(client::Process::producer);
-            if client.writer.is_quiet(producer, world.now()) && client.commits.is_none() {
+            let writer = self.writers.of(client.proc);
+            if writer.is_quiet(world.now()) && client.commits.is_none() {
                 continue;
             }
             let diagnosis = Diagnosis::new(sources, client.cluster);
-            if let Some((interval, ended)) = client.writer.sample(&diagnosis, client.proc, producer, pace) {
-                let outage = interval.finish(&client.subject(&self.readers), ended);
-                let may_recover = !ended && diagnosis.client_of(client.proc).is_some();
-                let log = if may_recover { &mut client.interrupted } else { &mut self.log };
-                log.add(outage);
-            }
+            let producer = process.and_then(client::Process::producer);
+            writer.subject = Some(client.subject(&self.readers));
+            writer.sample(&diagnosis, client.proc, producer, pace, &mut self.log);
             client.sample_commits(&diagnosis, pace);
         }
         self.readers.sample(sources, pace, &mut self.log);
         // Commands come and go by the hundred.
         self.clients.retain(|client| {
             let is_alive = world.state(client.proc) != ProcState::Down;
-            is_alive || client.crash.is_some() || client.reader.is_some() || client.awaits_ack()
+            is_alive || client.crash.is_some() || client.reader.is_some()
         });
     }
 }
@@ -296,14 +286,15 @@ impl Outages {
         for proc in self.history.take_new_failures() {
             self.diagnose_failure(run, world, proc);
         }
+        let may_open = self.may_open();
         let detector = &mut self.detector;
-        detector.sample(Sources { run, world, history: &self.history });
+        detector.sample(Sources { run, world, history: &self.history }, may_open);
         for client in &detector.clients {
             if let Some(cause) = client.call.cause() {
                 self.history.set_blocked(client.proc, world.now(), cause.clone());
             }
         }
-        self.is_alert = detector.readers.has_open() || detector.clients.iter().any(Watched::awaits_ack);
+        self.is_alert = detector.readers.has_open();
         self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
     }
 

@@ -184,7 +184,7 @@ pub(crate) struct ErrorSeen {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct FailedBatch {
+pub struct FailedBatch {
     pub at: SimTime,
     pub topic: Arc<str>,
     pub partition: Option<i32>,

@@ -275,6 +275,24 @@ impl Export {
         self.record_instant_op(at, new, f, Payload::Keys(keys), Kind::Ok);
     }
 
+    /// Records the sends that the exit of their process has certainly failed. Call it before [`Export::exited`].
+    pub(crate) fn on_producer_exit(
+        &mut self,
+        at: u64,
+        client_index: usize,
+        outcomes: &[(u64, FailureOutcome)],
+    ) {
+        let Some(mut state) = self.clients.remove(&client_index) else { return };
+        if let Role::Producer { open, producer, .. } = &mut state.role {
+            for (number, _) in outcomes.iter().filter(|(_, outcome)| *outcome == FailureOutcome::Failed) {
+                let Some((process, key)) = open.remove(number) else { continue };
+                let sent = Mop::Send { key, offset: None, value: original(*producer, *number) };
+                self.complete(at, process, Kind::Fail, F::Send, vec![sent], Some("client-gone"));
+            }
+        }
+        self.clients.insert(client_index, state);
+    }
+
     /// Records the exit of a client process. The outcome of its open operations stays unknown.
     pub fn exited(&mut self, at: u64, client_index: usize) {
         let Some(mut state) = self.clients.remove(&client_index) else { return };

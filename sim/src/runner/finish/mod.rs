@@ -25,7 +25,7 @@ use super::{RunFailure, ScenarioRunner};
 impl ScenarioRunner {
     /// Ends the run after its last step.
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        self.observer.outages.history.finish();
+        self.observer.outages.finish_steps(env.now());
         self.end_intercepts(env)?;
         env.deliver_events(self);
         self.end_invariants_on_states(env.probe());

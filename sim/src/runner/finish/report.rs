@@ -363,6 +363,8 @@ impl ScenarioRunner {
     }
 
     fn client_reports(&self) -> BTreeMap<String, ClientReport> {
+        self.observer.check_message_states(&self.scenario);
+
         let mut clients = BTreeMap::new();
         let origin = self.observer.origin.0;
         let last_step_seconds = self.reports.last().map_or(0.0, |step| step.at_seconds);

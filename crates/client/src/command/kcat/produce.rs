@@ -15,7 +15,7 @@ use crate::command::CommandSpec;
 use crate::command::running::LongRunningTool;
 use crate::command::session::{Console, Terminal, normalize_settings};
 use crate::config::{ClientKind, ProducerConfig, Settings};
-use crate::event::SubmittedMessage;
+use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError};
@@ -197,6 +197,9 @@ impl KcatProducer {
             None => (header, None),
         });
         let headers: Vec<_> = headers.collect();
+        if self.blocked.is_none() {
+            self.producer.announce(self.topic, self.next_number, now.mono, out);
+        }
         let message =
             self.blocked.take().unwrap_or(SubmittedMessage { number: self.next_number, at: now.mono });
         let (key, value) = (key.map(str::as_bytes), value.map(str::as_bytes));
@@ -211,7 +214,16 @@ impl KcatProducer {
             Terminal { now, out }.print(text.clone());
         }
         if is_unknown {
-            self.report(now, "Local: Unknown partition", out);
+            let why = "Local: Unknown partition";
+            out.event(|| ClientEvent::BatchFailed {
+                topic: self.producer.metadata().topic(self.topic).name.clone(),
+                partition,
+                error: wire::ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+                message: why.into(),
+                fate: FailureOutcome::Failed,
+                records: [message].into(),
+            });
+            self.report(now, why, out);
         }
         self.waiting.pop_front();
         (self.next_number, self.plan.remaining) = (self.next_number + 1, self.plan.remaining - 1);

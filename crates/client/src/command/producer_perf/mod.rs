@@ -61,6 +61,8 @@ pub(super) struct ProducerPerf {
     created_count: u64,
     /// The record on which `send` is blocked, and its wall-clock creation time.
     blocked: Option<(SubmittedMessage, i64)>,
+    /// The start of the blocked `send` with which the application fell behind its rate, until it has caught up.
+    behind_since: Option<Instant>,
     /// Wall-clock start time of the open transaction.
     transaction: Option<i64>,
     committed_count: u64,
@@ -159,6 +161,7 @@ impl ProducerPerf {
             start: now,
             created_count: 0,
             blocked: None,
+            behind_since: None,
             transaction: None,
             committed_count: 0,
             next_send_at: None,
@@ -238,12 +241,13 @@ impl ProducerPerf {
                     return;
                 }
                 None => match self.due(now) {
-                    Some(due) if due <= now.mono => match self.next_record(now) {
+                    Some(due) if due <= now.mono => match self.next_record(now, due, out) {
                         Ok(made) => made,
                         Err(thrown) => return self.throw(now, &thrown, out),
                     },
                     due => {
                         self.next_send_at = due;
+                        self.behind_since = None;
                         return;
                     }
                 },
@@ -251,6 +255,7 @@ impl ProducerPerf {
             match self.send(now, made, out) {
                 Err(SendError::Blocked) => {
                     self.blocked = Some((made, created_ms));
+                    self.behind_since.get_or_insert(now.mono);
                     return;
                 }
                 // A rejected record has been reported already, and only ends the tool if it failed the
@@ -285,7 +290,12 @@ impl ProducerPerf {
     }
 
     /// Creates the next record, and begins a transaction if one is needed.
-    fn next_record(&mut self, now: Now) -> Result<(SubmittedMessage, i64), Exception> {
+    fn next_record(
+        &mut self,
+        now: Now,
+        scheduled: Instant,
+        out: &mut Outputs,
+    ) -> Result<(SubmittedMessage, i64), Exception> {
         if self.plan.transaction_ms.is_some() && self.transaction.is_none() {
             self.producer.begin_transaction()?;
             self.transaction = Some(now.wall_ms);
@@ -295,6 +305,9 @@ impl ProducerPerf {
             self.steady = Some(Stats::steady(now.mono, count, self.plan.interval));
             self.stats.suppress_windows();
         }
+
+        let due = self.behind_since.map_or(now.mono, |since| scheduled.max(since));
+        self.producer.announce(self.topic, self.created_count, due, out);
         self.payloads.next(self.created_count);
         self.created_count += 1;
         Ok((SubmittedMessage { number: self.created_count - 1, at: now.mono }, now.wall_ms))

@@ -193,21 +193,15 @@ impl Accumulator {
         Some((*created, &self.slot(*index).partition))
     }
 
-    /// Returns the number of records in batches without an outcome.
-    pub fn pending_messages(&self) -> u64 {
-        let batches = self.slots.iter().flat_map(|slot| slot.queue.iter().chain(&slot.in_flight));
-        batches.map(|batch| batch.count() as u64).sum()
-    }
-
     /// Returns the messages of each batch that waits to be sent.
     pub fn queued_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
         self.slots.iter().flat_map(|slot| slot.queue.iter().map(|batch| (&slot.partition, batch.messages())))
     }
 
-    /// Returns the partitions that have a batch without an outcome.
-    pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        let pending = self.slots.iter().filter(|slot| !slot.queue.is_empty() || !slot.in_flight.is_empty());
-        pending.map(|slot| &slot.partition)
+    pub fn first_queued_messages(&self) -> impl Iterator<Item = (i32, u64)> {
+        self.slots
+            .iter()
+            .filter_map(|slot| Some((slot.partition.partition, slot.queue.front()?.first_message()?.number)))
     }
 
     /// Returns true if any batch is waiting for an unknown leader.

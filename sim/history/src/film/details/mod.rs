@@ -205,7 +205,7 @@ impl FilmBuilder {
                 }
                 return;
             }
-            ClientEvent::BatchRetried { partition, error, records } => {
+            ClientEvent::BatchRetried { partition, error, records, .. } => {
                 (self.partition_index(partition), records.len(), error.name(), Outcome::Retried)
             }
             ClientEvent::BatchFailed { topic, partition, error, records, .. } => {

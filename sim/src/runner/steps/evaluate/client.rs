@@ -110,12 +110,12 @@ impl<'a> Evaluator<'a> {
     ) -> Option<f64> {
         let stats = self.stats()?;
         let now = self.now;
-        let waiting = self.runner.observer.clients.waiting(self.name());
+        let waiting = self.runner.observer.messages_of(self.name());
         // Below `not` or `never`, a lower bound is the limit.
         let limit = bounds.high.or(bounds.low.filter(|_| self.is_negated || self.is_invariant));
         let overdue: u64 = limit.map_or(0, |ms| {
-            let created_before = now.saturating_sub((ms * 1e6) as u64);
-            waiting.clone().map(|messages| messages.count_before(created_before)).sum()
+            let due_before = SimTime(now.saturating_sub((ms * 1e6) as u64));
+            waiting.clone().map(|messages| messages.count_waiting_before(due_before)).sum()
         });
 
         let acked = &mut self.memo.latencies[quantile as usize];
@@ -157,9 +157,10 @@ impl<'a> Evaluator<'a> {
             return known_ms;
         }
 
-        let waiting = self.runner.observer.clients.waiting(self.name());
-        let mut times: Vec<u64> =
-            waiting.flat_map(|messages| messages.creation_times().take(older + 1)).collect();
+        let waiting = self.runner.observer.messages_of(self.name());
+        let mut times: Vec<u64> = waiting
+            .flat_map(|messages| messages.waiting().map(|message| message.due.0).take(older + 1))
+            .collect();
         let ms = (self.now - *times.select_nth_unstable(older).1) as f64 / 1e6;
         self.memo.long_waits[quantile as usize] = (ms, self.now);
         ms

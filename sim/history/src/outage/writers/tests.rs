@@ -1,0 +1,99 @@
+use wire::ErrorCode;
+
+use super::*;
+use crate::outage::Outages;
+
+const SHOP: ProcId = ProcId(0);
+
+fn ms(millis: u64) -> SimTime {
+    SimTime(Nanos::from_millis(millis).0)
+}
+
+/// A producer without `linger.ms`. All times are in milliseconds.
+struct Shop(Outages);
+
+impl Shop {
+    fn new() -> Shop {
+        let mut outages = Outages::default();
+        outages.watch_messages(SHOP, "shop");
+        Shop(outages)
+    }
+
+    fn send(&mut self, partition: i32, due: u64) -> std::ops::Range<u64> {
+        self.0.on_messages_due(SHOP, &"orders".into(), Some(partition), ms(due), Nanos::ZERO, 1)
+    }
+
+    fn acked(&mut self, partition: i32, due: u64, at: u64) {
+        let numbers = self.send(partition, due);
+        self.0.on_messages_acked(ms(at), SHOP, &TopicPartition::new("orders", partition), numbers);
+    }
+
+    fn failed(&mut self, partition: i32, due: u64, at: u64) {
+        let numbers = self.send(partition, due);
+        let error = ErrorCode::REQUEST_TIMED_OUT;
+        let batch = FailedBatch { at: ms(at), topic: "orders".into(), partition: Some(partition), error };
+        self.0.on_messages_failed(SHOP, &batch, FailureOutcome::Failed, numbers);
+    }
+
+    /// Returns the start and the end of each outage in seconds, its messages, and whether it has ended.
+    fn outages(&self, now: u64) -> Vec<(f64, f64, u64, bool)> {
+        let reports = self.0.reports(SimTime::ZERO, ms(now));
+        let longest = reports.iter().map(OutageReport::seconds).fold(0.0, f64::max);
+        assert_eq!(self.0.longest(ms(now), |_, _| true), longest);
+        reports.iter().map(|it| (it.from_seconds, it.to_seconds, it.messages, it.ended)).collect()
+    }
+}
+
+#[test]
+fn a_message_is_late_from_exactly_one_second_on() {
+    let mut shop = Shop::new();
+    shop.acked(0, 1_000, 2_000);
+    shop.acked(0, 1_500, 2_499);
+    shop.send(0, 3_000);
+    assert_eq!(shop.outages(3_999), [(1.0, 2.0, 1, true)]);
+    assert_eq!(shop.outages(4_000), [(1.0, 2.0, 1, true), (3.0, 4.0, 1, false)]);
+}
+
+#[test]
+fn only_its_own_partition_ends_or_continues_a_failure() {
+    let mut shop = Shop::new();
+    shop.failed(0, 1_000, 3_000);
+    shop.acked(1, 5_000, 7_000);
+    assert_eq!(shop.outages(8_000), [(1.0, 3.0, 1, false), (5.0, 7.0, 1, true)]);
+
+    shop.send(1, 8_000);
+    shop.send(0, 9_000);
+    assert_eq!(shop.outages(10_000), [(1.0, 10.0, 4, false)]);
+}
+
+#[test]
+fn failures_within_a_second_are_one_outage_despite_acknowledgements() {
+    let mut shop = Shop::new();
+    for at in [1_000, 2_000, 3_500] {
+        shop.failed(0, at, at);
+        shop.acked(0, at + 100, at + 110);
+    }
+    assert_eq!(shop.outages(9_000), [(1.0, 2.0, 2, true), (3.5, 3.5, 1, true)]);
+}
+
+#[test]
+fn an_exit_ends_the_waits_and_a_successor_recovers() {
+    let mut shop = Shop::new();
+    shop.send(0, 1_000);
+    shop.send(0, 2_500);
+    shop.0.on_producer_exit(ms(3_000), SHOP);
+    assert_eq!(shop.outages(8_000), [(1.0, 3.0, 1, false)]);
+
+    shop.acked(0, 9_000, 9_010);
+    assert_eq!(shop.outages(10_000), [(1.0, 3.0, 1, true)]);
+}
+
+#[test]
+fn after_the_last_step_an_outage_goes_on_but_none_begins() {
+    for (end_of_steps, expected) in [(1_999, vec![]), (2_000, vec![(1.0, 9.0, 1, false)])] {
+        let mut shop = Shop::new();
+        shop.send(0, 1_000);
+        shop.0.finish_steps(ms(end_of_steps));
+        assert_eq!(shop.outages(9_000), expected);
+    }
+}
