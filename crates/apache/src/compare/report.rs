@@ -408,6 +408,7 @@ impl Outcomes {
             errors: _,
             libraries: _,
             snapshots: _,
+            unseen_wait: _,
         } = program;
         self.leave_out("the output, libraries, stacks and single results of programs");
 
