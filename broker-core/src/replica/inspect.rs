@@ -1,7 +1,5 @@
 //! Read-only views of the replicas, which explain what clients wait for.
 
-use alloc::sync::Arc;
-
 use wire::sans_io::Instant;
 
 use super::ReplicaManager;
@@ -11,12 +9,6 @@ use super::session::TopicRef;
 use crate::quota::replication::Throttled;
 
 impl ReplicaManager {
-    /// Returns the topic, the index and the log end offset of each partition that this broker leads.
-    pub fn led_log_ends(&self) -> impl Iterator<Item = (&Arc<str>, i32, i64)> {
-        let led = self.table.iter().filter(|(_, p)| p.is_leader());
-        led.filter_map(|(_, p)| Some((&p.topic, p.index, p.log.as_ref()?.log_end_offset())))
-    }
-
     /// Returns the follower that keeps the high watermark of a partition that this broker leads below the log end.
     pub fn awaited_follower(&self, topic: &str, partition: i32, now: Instant) -> Option<&Follower> {
         let view = self.replica_named(topic, partition)?.view(&self.brokers, self.settings.lag_time_max)?;

@@ -16,10 +16,10 @@ impl Observer {
 
     /// Applies the deletion of a topic that an event of a node implies. Returns true if the event is about a replica of a
     /// deleted topic.
-    pub(super) fn apply_deletions(&mut self, node: i32, event: &Event) -> bool {
+    pub(super) fn apply_deletions(&mut self, at: SimTime, node: i32, event: &Event) -> bool {
         let (of_deleted_topic, deleted) = self.checkers.track_incarnation(node, event);
         if let Some(topic) = deleted {
-            self.delete_topic(&topic);
+            self.delete_topic(at, &topic);
         }
         of_deleted_topic
     }
@@ -53,7 +53,8 @@ impl Observer {
         }
     }
 
-    fn delete_topic(&mut self, topic: &str) {
+    fn delete_topic(&mut self, at: SimTime, topic: &str) {
+        self.outages.on_topic_deleted(at, self.selected, topic);
         self.cluster.remove_topic(topic);
         self.pass_changes_to_mirrors();
         if let Some(mirrors) = &mut self.mirrors {
@@ -67,7 +68,7 @@ impl Observer {
         self.cluster.partitions_version += 1;
         for deleted in self.checkers.controller_activated(Nodes { world, procs: &self.cluster.nodes }, image)
         {
-            self.delete_topic(&deleted);
+            self.delete_topic(world.now(), &deleted);
         }
         for topic in image.topics.iter() {
             for (index, p) in &topic.partitions {

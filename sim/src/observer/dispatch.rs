@@ -62,13 +62,18 @@ impl Observer {
         });
         self.checkers.set_time(at);
         match self.roles.get(proc.0 as usize) {
-            // Appends and high watermarks matter only to coverage and to the invariants of replicas.
+            // Appends and high watermarks matter only to coverage, the waits of readers and the invariants of replicas.
             Some(&Some(ProcessInfo { role: Role::Node(id), .. })) => {
                 if self.changes.is_read() {
                     world.traffic().node_events().for_each(|event| self.changes.on_node_event(event));
                 }
                 for event in world.traffic().node_events() {
                     self.coverage.record_kind(event.into());
+                    if let Event::RecordsAppended { partition, batches, as_leader: true, .. } = event
+                        && !self.checkers.is_stale_event(id, event)
+                    {
+                        self.outages.on_append(at, self.selected, partition, batches);
+                    }
                     if self.checkers.on_replication_event(
                         Nodes { world, procs: &self.cluster.nodes },
                         id,
@@ -140,7 +145,7 @@ impl Observer {
         };
         let of_deleted_topic = match (&sim_event.kind, process.role, world) {
             (SimEventKind::Node(event), _, Some(_)) if self.cluster.is_superseded(proc, event) => return,
-            (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
+            (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(at, id, event),
             (
                 SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, to, expired: true, .. }),
                 _,

@@ -22,6 +22,11 @@ impl Subscriber for Outages {
                 self.history.set_timeouts(proc, Timeouts { session, lag });
             }
         }
+        if let SimEventKind::Node(node_event) = &event.sim_event.kind
+            && !event.of_deleted_topic
+        {
+            self.on_log_event(at, process.cluster, node_event);
+        }
         match (&event.sim_event.kind, process.role) {
             (SimEventKind::Client(client_event), Role::Other) if self.wants(client_event) => {
                 Outages::on_client_event(self, at, proc, client_event);
@@ -42,6 +47,7 @@ impl Subscriber for Outages {
 
     #[inline(always)]
     fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
+        self.on_client_traffic(at, client.proc, event);
         if self.wants(event) {
             Outages::on_client_event(self, at, client.proc, event);
         }

@@ -252,12 +252,6 @@ impl NodeView for ObservedNode {
         self.replicas.get(&TopicPartition::new(topic, partition))?.view()
     }
 
-    fn visit_led_logs<'a>(&'a self, visit: &mut dyn FnMut(&'a Arc<str>, i32, i64)) {
-        for (at, replica) in self.replicas.iter().filter(|(_, replica)| replica.leads_in().is_some()) {
-            visit(&at.topic, at.partition, replica.log.end);
-        }
-    }
-
     fn open_transactions(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
         let replica = self.replicas.get(&TopicPartition::new(topic, partition));
         replica.map_or_else(Vec::new, |replica| replica.log.open_transactions())

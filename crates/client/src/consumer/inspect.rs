@@ -9,11 +9,6 @@ use crate::event::TopicPartition;
 use crate::net::ConnectionView;
 
 impl Consumer {
-    /// Returns the assigned partitions by topic, each with the offset of its next record if that is known.
-    pub fn assigned_positions(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>)> {
-        self.partitions.values().map(|state| (&state.partition, state.known_offset()))
-    }
-
     /// Returns the topics that the subscription resolves to.
     pub fn subscribed_topics(&self) -> impl Iterator<Item = &Arc<str>> {
         self.group.iter().flat_map(|group| group.topics.iter())

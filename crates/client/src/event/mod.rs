@@ -281,6 +281,12 @@ pub enum ClientEvent {
     // --- consumers
     /// A poll returned records.
     Polled(Polled),
+    /// A poll of a transactional client returned these records. `Polled` follows when a transaction has processed them.
+    RecordsBuffered {
+        partition: TopicPartition,
+        epoch: TopicEpoch,
+        offsets: core::ops::Range<i64>,
+    },
     /// A consuming tool has printed or counted the records at these offsets.
     RecordsPrinted {
         partition: TopicPartition,

@@ -167,9 +167,10 @@ impl TransactionalClient {
         matches!(self.state, State::Working { .. }).then_some(self.batch.len())
     }
 
-    /// Returns true if the consumer has returned records for which no `Polled` event was emitted yet.
-    pub fn has_unprocessed_records(&self) -> bool {
-        !self.buffer.is_empty() || self.sent < self.batch.len() as u64
+    /// Returns the time in which the present record is processed.
+    pub fn record_in_work(&self) -> Option<core::ops::Range<Instant>> {
+        let State::Working { record, until } = self.state else { return None };
+        Some(Instant(until.0.saturating_sub(self.processing_time(self.batch.get(record)?).0))..until)
     }
 
     /// Creates a program that waits for [`Input::Start`].
@@ -390,6 +391,7 @@ impl TransactionalClient {
                 message,
             });
         });
+        self.emit_buffered(before, out);
         if let Err(error) = polled {
             return self.fail(&error, None, out);
         }
@@ -405,6 +407,25 @@ impl TransactionalClient {
                 false
             }
             _ => self.start_transaction(now, out),
+        }
+    }
+
+    /// Emits the events for the records of the buffer from index `first` on.
+    fn emit_buffered(&self, first: usize, out: &mut Outputs) {
+        let mut records = self.buffer.range(first..).peekable();
+        while let Some(SourceRecord { partition, epoch, offset, .. }) = records.next() {
+            let mut end = offset + 1;
+            while records
+                .next_if(|it| it.offset == end && it.epoch == *epoch && it.partition == *partition)
+                .is_some()
+            {
+                end += 1;
+            }
+            out.event(|| ClientEvent::RecordsBuffered {
+                partition: partition.clone(),
+                epoch: *epoch,
+                offsets: *offset..end,
+            });
         }
     }
 

@@ -71,7 +71,7 @@ impl Checkers {
                     self.replicas.clock.created(producer, first + u64::from(*count));
                 }
             }
-            ClientEvent::BatchSent { .. } => {}
+            ClientEvent::BatchSent { .. } | ClientEvent::RecordsBuffered { .. } => {}
             ClientEvent::Polled(polled) => self.polled(client, polled),
             _ => self.on_rare_client_event(client, event),
         }

@@ -64,7 +64,13 @@ impl Checkers {
         (self.is_of_deleted_topic(id, event), deleted)
     }
 
-    /// Returns whether an event is about a replica of a deleted topic, and records appends to it.
+    /// Returns whether an event is about a replica of a deleted topic.
+    #[inline(always)]
+    pub fn is_stale_event(&self, id: i32, event: &Event) -> bool {
+        self.incarnations.is_stale_event(id, event)
+    }
+
+    /// Like [`Checkers::is_stale_event`], and records appends to such a replica.
     #[inline(always)]
     fn is_of_deleted_topic(&mut self, id: i32, event: &Event) -> bool {
         let stale = self.incarnations.is_stale_event(id, event);

@@ -39,6 +39,8 @@ pub(super) struct Interval {
     pub from: SimTime,
     pub to: SimTime,
     pub messages: u64,
+    /// Those of a reader's messages that have only queued behind earlier ones.
+    pub behind: u64,
     pub failed: u64,
     indefinite: u64,
     pub longest_wait: Nanos,
@@ -82,6 +84,7 @@ impl Interval {
             from,
             to: from,
             messages: 0,
+            behind: 0,
             failed: 0,
             indefinite: 0,
             longest_wait: Nanos::ZERO,
@@ -129,6 +132,7 @@ impl Interval {
 
         self.to = later.to;
         self.messages += later.messages;
+        self.behind += later.behind;
         self.failed += later.failed;
         self.indefinite += later.indefinite;
         self.longest_wait = self.longest_wait.max(later.longest_wait);
@@ -271,10 +275,6 @@ impl Interval {
         let phase = causes.max_by_key(|phase| phase.total)?;
         let backlog = Backlog { from: self.from, until: phase.to, chain: phase.chain.clone() };
         backlog.accounts_for(since, now).then_some(backlog)
-    }
-
-    pub(crate) fn has_only_causes(&self, accepts: impl Fn(&Chain) -> bool) -> bool {
-        self.phases.iter().all(|phase| accepts(&phase.chain))
     }
 
     /// Returns the report, with times since the start of the world, or `None` if the interval is too short to count.

@@ -17,6 +17,7 @@ mod writers;
 
 use std::sync::Arc;
 
+use broker_core::event::{BatchMark, Event, TopicPartition};
 use client::event::TransactionEnd;
 use client::{ClientEvent, ReportedError};
 use reports::{Cause, OutageKind, OutageReport};
@@ -47,8 +48,6 @@ pub struct Outages {
     pub history: RunHistory,
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
-    /// True while an outage is open, so that polls matter.
-    is_alert: bool,
     detector: Detector,
 }
 
@@ -67,8 +66,6 @@ struct Watched {
     name: Arc<str>,
     cluster: ClusterId,
     call: BlockingCall,
-    /// Index in [`Readers`], once the process is known to consume.
-    reader: Option<usize>,
     /// Open from a failed commit to the next one that succeeds.
     commits: Option<Box<Interval>>,
     /// Open from a fatal error to the next start.
@@ -83,7 +80,7 @@ impl Outages {
             ClientEvent::MessagesMade { .. }
             | ClientEvent::BatchSent { .. }
             | ClientEvent::BatchAcked { .. } => false,
-            ClientEvent::Polled(polled) => self.is_alert || polled.per_record.0 > 0,
+            ClientEvent::Polled(polled) => polled.per_record.0 > 0,
             _ => true,
         }
     }
@@ -94,30 +91,53 @@ impl Outages {
         let Ok(index) = clients.binary_search_by_key(&proc, |client| client.proc) else { return };
         let client = &mut clients[index];
         self.history.on_client_event(at, proc, event);
-        let is_urgent = match event {
-            ClientEvent::Polled(_) | ClientEvent::PositionReset { .. } => {
-                client.reader.is_some_and(|reader| readers.on_event(reader, at, proc, event))
-            }
+        if readers.on_client_event(at, proc, event) {
+            self.next_sample = Some(at);
+        }
+        match event {
             ClientEvent::CommitFailed { error, .. }
             | ClientEvent::RequestFailed { api: ApiKey::OffsetCommit, error } => {
                 let open = || Box::new(Interval::new(OutageKind::Uncommitted, at));
                 client.commits.get_or_insert_with(open).on_failed_commit(at, *error);
-                false
             }
             ClientEvent::OffsetsCommitted { .. } => {
                 client.call.end();
                 self.detector.end_commit_failures(index, true);
-                false
             }
             ClientEvent::TransactionEnded { end: TransactionEnd::Committed, .. } => {
                 client.call.end();
-                false
             }
-            _ => false,
-        };
-        if is_urgent {
-            (self.next_sample, self.is_alert) = (Some(at), true);
+            _ => {}
         }
+    }
+
+    /// Handles the records that a client's polls return, whether or not [`Outages::wants`] the event.
+    #[inline(always)]
+    pub fn on_client_traffic(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) {
+        if let ClientEvent::Polled(polled) = event {
+            self.detector.readers.on_poll(at, proc, polled);
+        }
+    }
+
+    /// Handles batches that a leader has appended, in place of [`Outages::on_log_event`].
+    #[inline(always)]
+    pub fn on_append(
+        &mut self,
+        at: SimTime,
+        cluster: ClusterId,
+        partition: &TopicPartition,
+        batches: &[BatchMark],
+    ) {
+        self.detector.readers.on_append(at, cluster, partition, batches);
+    }
+
+    /// Handles an event of a node that is not about a deleted topic.
+    pub fn on_log_event(&mut self, at: SimTime, cluster: ClusterId, event: &Event) {
+        self.detector.readers.on_node_event(at, cluster, event);
+    }
+
+    pub fn on_topic_deleted(&mut self, at: SimTime, cluster: ClusterId, topic: &str) {
+        self.detector.readers.on_topic_deleted(at, cluster, topic);
     }
 
     /// Handles an event of a node, or one in the lifecycle of a process.
@@ -143,13 +163,13 @@ impl Outages {
     ) {
         self.watch_messages(proc, name);
         let detector = &mut self.detector;
+        detector.readers.on_lifecycle(at, proc, cluster, event);
         let found = detector.clients.binary_search_by_key(&proc, |client| client.proc);
         match (event, found) {
             (ProcEvent::Started { .. }, Ok(index)) => {
                 let client = &mut detector.clients[index];
-                if std::mem::replace(&mut client.cluster, cluster) != cluster {
-                    client.reader = None;
-                }
+                client.cluster = cluster;
+                self.next_sample = Some(at);
                 if let Some(mut crash) = client.crash.take() {
                     crash.to = at;
                     detector.log.add(crash.finish(&client.subject(&detector.readers), true));
@@ -161,7 +181,6 @@ impl Outages {
                     name: name.clone(),
                     cluster,
                     call: BlockingCall::default(),
-                    reader: None,
                     commits: None,
                     crash: None,
                 };
@@ -224,7 +243,7 @@ impl Outages {
 
 impl Watched {
     fn subject(&self, readers: &Readers) -> interval::Subject {
-        let group = self.reader.and_then(|reader| readers.group_name(reader));
+        let group = readers.group_name(self.proc);
         interval::Subject { client: self.name.to_string(), group }
     }
 
@@ -248,10 +267,11 @@ impl Detector {
     fn sample(&mut self, sources: Sources<'_>, may_open: bool) {
         let world = sources.world;
         let pace = interval::Pace { is_relaxed: self.clients.len() > MANY_CLIENTS, may_open };
+        self.readers.add_started(sources);
         for client in &mut self.clients {
             let process = world.client(client.proc);
-            if client.reader.is_none() && process.is_some_and(|process| process.consumer().is_some()) {
-                client.reader = self.readers.add(&Diagnosis::new(sources, client.cluster), client.proc);
+            if let Some(consumer) = process.and_then(client::Process::consumer) {
+                self.readers.inspect(sources, client.proc, consumer);
             }
             if client.call.is_overdue(process, world.now()) {
                 client.call.sample(&Diagnosis::new(sources, client.cluster), client.proc, pace);
@@ -270,7 +290,7 @@ impl Detector {
         // Commands come and go by the hundred.
         self.clients.retain(|client| {
             let is_alive = world.state(client.proc) != ProcState::Down;
-            is_alive || client.crash.is_some() || client.reader.is_some()
+            is_alive || client.crash.is_some() || self.readers.member_of(client.proc).is_some()
         });
     }
 }
@@ -294,7 +314,6 @@ impl Outages {
                 self.history.set_blocked(client.proc, world.now(), cause.clone());
             }
         }
-        self.is_alert = detector.readers.has_open();
         self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
     }
 

@@ -15,7 +15,7 @@ use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 use super::changes::Change;
 use super::{
-    BLOCKS, CommittedTransaction, EVENTFUL, ErrorSeen, FailedBatch, Failure, Fault, GroupHistory,
+    ABORT_DELAY, BLOCKS, CommittedTransaction, ErrorSeen, FailedBatch, Failure, Fault, GroupHistory,
     HARMFUL_DELAY, Hit, How, MAX_DENIALS, MemberChange, RECENT, RunHistory, StepId, StepRecord, Work,
     is_vague,
 };
@@ -86,7 +86,6 @@ impl RunHistory {
             step.has_address || step.settings.iter().any(|name| name == "advertised.listeners")
         };
         let new_address = step.filter(|step| moves(&self.steps[*step]));
-        self.last_change = at;
         let process = self.process_mut(proc);
         let how = match event {
             ProcEvent::Started { .. } => {
@@ -143,7 +142,7 @@ impl RunHistory {
                 self.process_mut(proc).begin_recovery(at, Nanos::from_millis(*duration_ms))
             }
             Event::GroupMemberJoined { group, member, client_id, .. } => {
-                self.group_mut(at, cluster, group).on_join(MemberChange {
+                self.group_mut(cluster, group).on_join(MemberChange {
                     at,
                     joined: at,
                     member: member.clone(),
@@ -152,7 +151,7 @@ impl RunHistory {
                 });
             }
             Event::GroupMemberLeft { group, member, reason } => {
-                self.group_mut(at, cluster, group).on_leave(at, member, reason)
+                self.group_mut(cluster, group).on_leave(at, member, reason)
             }
             Event::GroupStateChanged {
                 group,
@@ -172,10 +171,10 @@ impl RunHistory {
                 self.deleted_topics.entry((cluster, topic.clone())).or_default().push(at)
             }
             Event::OffsetsRemoved { group, expired, .. } => {
-                self.group_mut(at, cluster, group).offsets_expired = Some(*expired)
+                self.group_mut(cluster, group).offsets_expired = Some(*expired)
             }
             Event::GroupDeleted { group } => {
-                _ = self.group_mut(at, cluster, group).offsets_expired.get_or_insert(false)
+                _ = self.group_mut(cluster, group).offsets_expired.get_or_insert(false)
             }
             Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
                 self.transactional_ids
@@ -208,8 +207,7 @@ impl RunHistory {
         }
     }
 
-    fn group_mut(&mut self, at: SimTime, cluster: ClusterId, group: &Arc<str>) -> &mut GroupHistory {
-        self.last_change = at;
+    fn group_mut(&mut self, cluster: ClusterId, group: &Arc<str>) -> &mut GroupHistory {
         self.groups.entry(cluster).or_default().entry(group.clone()).or_default()
     }
 
@@ -229,7 +227,7 @@ impl RunHistory {
                 if process
                     .failed_batch
                     .as_ref()
-                    .is_some_and(|it| !is_vague(it.error) && at.since(it.at) < EVENTFUL) => {}
+                    .is_some_and(|it| !is_vague(it.error) && at.since(it.at) < ABORT_DELAY) => {}
             ClientEvent::BatchFailed { ref topic, partition, error, .. } => {
                 process.failed_batch = Some(FailedBatch { at, topic: topic.clone(), partition, error });
                 process.failed_transaction = process.transaction.as_ref().map(|(_, began)| *began..=at);

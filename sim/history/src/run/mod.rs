@@ -36,8 +36,8 @@ pub(crate) use share::{ErrorShares, RECENT, covers_most};
 /// The error of a clock below which it is harmless.
 pub(crate) const HARMFUL_SKEW: Nanos = Nanos::from_secs(1);
 const MAX_DENIALS: usize = 32;
-/// The time after a step or a rebalance in which an outage is likely to begin.
-const EVENTFUL: Nanos = Nanos::from_secs(2);
+/// The time after a refusal in which the abort of its transaction fails the other batches.
+const ABORT_DELAY: Nanos = Nanos::from_secs(2);
 
 /// Index in [`RunHistory::steps`].
 pub(crate) type StepId = usize;
@@ -71,7 +71,6 @@ pub struct RunHistory {
     last_hit: Option<(SimTime, StepId)>,
     /// Processes whose failure has no causes yet.
     new_failures: Vec<ProcId>,
-    last_change: SimTime,
     is_finishing: bool,
     /// True while the final recovery takes so long that whatever still waits is an outage, although the steps are over.
     pub is_recovery_slow: bool,
@@ -281,10 +280,6 @@ impl RunHistory {
         self.is_finishing
     }
 
-    pub(crate) fn is_eventful(&self, now: SimTime) -> bool {
-        now.since(self.last_change) < EVENTFUL
-    }
-
     pub(crate) fn take_new_failures(&mut self) -> Vec<ProcId> {
         std::mem::take(&mut self.new_failures)
     }
@@ -339,7 +334,6 @@ impl RunHistory {
         self.intercepts.extend((verb == VerbKind::Intercept).then_some(self.steps.len()));
         let (place, words, settings, has_address) = Default::default();
         self.steps.push(StepRecord { place, at, verb, text: text.to_owned(), words, settings, has_address });
-        self.last_change = at;
         self.steps.last_mut()
     }
 

@@ -1,7 +1,5 @@
 //! The state of a running node, as far as every kind of node can show it.
 
-use std::sync::Arc;
-
 use broker_core::coordinator::group::GroupView;
 use broker_core::metadata::MetadataImage;
 use broker_core::node::{Node, NodeState};
@@ -65,9 +63,6 @@ pub trait NodeView {
     fn quorum_member(&self) -> QuorumMember<'_>;
 
     fn log(&self, topic: &str, partition: i32) -> Option<LogView<'_>>;
-
-    /// Visits the topic, the number and the log end offset of each partition that the node leads.
-    fn visit_led_logs<'a>(&'a self, visit: &mut dyn FnMut(&'a Arc<str>, i32, i64));
 
     /// Returns the first offset and the producer id of each open transaction in a log.
     fn open_transactions(&self, topic: &str, partition: i32) -> Vec<(i64, i64)>;
@@ -153,12 +148,6 @@ impl NodeView for Node {
             active_segment_base: log.active_segment_base(),
             leads_in: replica.isr_state.map(|_| replica.leader_epoch),
         })
-    }
-
-    fn visit_led_logs<'a>(&'a self, visit: &mut dyn FnMut(&'a Arc<str>, i32, i64)) {
-        if let Some(replicas) = self.replicas() {
-            replicas.led_log_ends().for_each(|(topic, partition, end)| visit(topic, partition, end));
-        }
     }
 
     fn open_transactions(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {

@@ -68,11 +68,12 @@ impl TrafficOutput for Output {
 
 impl TrafficOutput for ClientOutput {
     fn is_traffic(&self) -> bool {
-        use ClientEvent::{BatchAcked, BatchSent, MessagesMade, Polled};
+        use ClientEvent::{BatchAcked, BatchSent, MessagesMade, Polled, RecordsBuffered};
         matches!(
             self,
             ClientOutput::Send { .. }
-                | ClientOutput::Event(MessagesMade { .. } | BatchSent { .. } | BatchAcked { .. } | Polled(_))
+                | ClientOutput::Event(MessagesMade { .. } | BatchSent { .. } | BatchAcked { .. })
+                | ClientOutput::Event(Polled(_) | RecordsBuffered { .. })
         )
     }
 

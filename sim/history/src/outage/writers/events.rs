@@ -168,6 +168,7 @@ impl Outages {
 
     /// Marks the end of the last step. From here on, a late message only prolongs an outage that has begun.
     pub fn finish_steps(&mut self, now: SimTime) {
+        self.detector.readers.end_steps(now);
         self.detector.writers.0.iter_mut().for_each(|writer| writer.extend_open_outage(now, true));
         self.history.finish();
     }

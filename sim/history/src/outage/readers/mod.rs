@@ -1,0 +1,199 @@
+//! Finds the outages of consumers, from the times at which messages are appended and received.
+//!
+//! A **reader** is a group, or a consumer that assigns its partitions itself. A message waits for a reader from its append
+//! to the leader's log, or from the start of the reader, until a member first receives it. The wait also ends if the
+//! reader skips the message, or if the message is lost or aborted. An outage is a union of the waits of late messages.
+//!
+//! This file has the calls that every kind of consumer makes, and `clients` makes them for simulated clients and tools.
+//! `logs` begins the waits, and `cursor` ends them and decides which are late. `sample` looks up their causes.
+
+mod clients;
+mod cursor;
+mod lifecycle;
+mod logs;
+mod queue;
+mod reader;
+mod resets;
+mod sample;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use client::{TopicEpoch, TopicPartition};
+use reports::OutageReport;
+use scenario::ClusterId;
+use world::{ProcId, SimTime};
+
+use super::interval::Log;
+use cursor::{Delivery, overlap};
+use logs::LeaderLogs;
+use reader::{Member, Reader};
+
+#[derive(Clone, Default)]
+pub(super) struct Readers {
+    readers: Vec<Reader>,
+    logs: LeaderLogs,
+    /// The member that each simulated client or tool is, by the id of its process.
+    clients: Vec<Option<MemberId>>,
+    /// The processes that have started since the last sample, and still run.
+    started: Vec<(ProcId, SimTime)>,
+    /// The members whose start has begun a reader, or ended its absence, since the last sample.
+    returned: Vec<MemberId>,
+    /// No wait that is going on began before this time.
+    oldest_wait: SimTime,
+    /// The time after which no outage begins, once the steps have ended.
+    watched_until: Option<SimTime>,
+}
+
+/// A process that begins to consume.
+pub(super) struct Membership<'a> {
+    pub proc: ProcId,
+    pub name: &'a str,
+    pub cluster: ClusterId,
+    /// The prefix of topics and groups, if the scenario has several clusters.
+    pub cluster_prefix: &'a str,
+    /// `None` if the process assigns its partitions itself.
+    pub group: Option<Arc<str>>,
+}
+
+/// A process as a part of one reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct MemberId {
+    reader: usize,
+    index: usize,
+}
+
+impl Readers {
+    /// Adds a process to its reader, unless it is a member already.
+    pub fn join(&mut self, at: SimTime, membership: Membership<'_>) -> MemberId {
+        let is_its_own = |reader: &Reader| {
+            reader.cluster == membership.cluster
+                && reader.group == membership.group
+                && (reader.group.is_some() || reader.members[0].proc == membership.proc)
+        };
+        let reader = self.readers.iter().position(is_its_own).unwrap_or_else(|| {
+            self.readers.push(Reader::new(at, &membership));
+            self.readers.len() - 1
+        });
+
+        let members = &mut self.readers[reader].members;
+        if let Some(index) = members.iter().position(|member| member.proc == membership.proc) {
+            return MemberId { reader, index };
+        }
+        let member = MemberId { reader, index: members.len() };
+        members.push(Member::new(membership.proc, membership.name));
+        self.start(member, at);
+        member
+    }
+
+    /// Notes that a member gets no aborted messages.
+    pub fn read_committed(&mut self, member: MemberId) {
+        self.readers[member.reader].reads_committed = true;
+    }
+
+    /// Lets the messages of all partitions of a topic wait for a member's reader, whoever has those partitions.
+    pub fn subscribe(&mut self, member: MemberId, at: SimTime, topic: &Arc<str>) {
+        let reader = &mut self.readers[member.reader];
+        let topics = &mut reader.members[member.index].topics;
+        if topics.contains(topic) {
+            return;
+        }
+        topics.push(topic.clone());
+
+        for (number, log) in (0..).zip(self.logs.of_topic(reader.cluster, topic)) {
+            let partition = TopicPartition { topic: topic.clone(), partition: number };
+            log.cursor(member.reader, &partition).set_wanted(reader, at, true);
+        }
+    }
+
+    /// Makes a member the owner of a partition, if that exists.
+    pub fn assign(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
+        let reader = &mut self.readers[member.reader];
+        let Some(log) = self.logs.existing(reader.cluster, partition) else { return };
+        let cursor = log.cursor(member.reader, partition);
+        if cursor.owner == Some(member.index) {
+            return;
+        }
+
+        reader.was_assigned = true;
+        cursor.set_owner(reader, at, Some(member.index));
+        cursor.set_wanted(reader, at, true);
+        if reader.is_starting(at) {
+            cursor.restart(reader, at);
+        }
+    }
+
+    pub fn revoke(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
+        let reader = &mut self.readers[member.reader];
+        let Some(log) = self.logs.existing(reader.cluster, partition) else { return };
+        let cursor = log.cursor(member.reader, partition);
+        // A member that was removed from its group may notice that only after its successor has taken over.
+        if cursor.owner != Some(member.index) {
+            return;
+        }
+
+        // The first rebalances do not excuse a message that was late before.
+        if cursor.is_late_at(reader, at) {
+            reader.starting_until = reader.starting_until.min(at);
+        }
+        let is_wanted = reader.subscribes_to(&partition.topic);
+        cursor.set_wanted(reader, at, is_wanted);
+        cursor.set_owner(reader, at, None);
+    }
+
+    /// Notes that a member wants a partition from `offset` on.
+    pub fn seek(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition, offset: i64) {
+        let reader = &mut self.readers[member.reader];
+        // An offset beyond the log skips nothing: the leader refuses it.
+        if let Some(log) = self.logs.existing(reader.cluster, partition).filter(|log| offset <= log.end) {
+            log.cursor(member.reader, partition).seek(reader, at, offset);
+        }
+    }
+
+    /// Notes that a member has got the records at these offsets.
+    pub fn receive(
+        &mut self,
+        member: MemberId,
+        at: SimTime,
+        partition: &TopicPartition,
+        offsets: Range<i64>,
+    ) {
+        let Some(log) = self.logs.existing(self.readers[member.reader].cluster, partition) else { return };
+        let count = |within: &Range<i64>| overlap(within, &offsets);
+        let delivery = Delivery { end: offsets.end, count: &count, processed_at: at };
+        log.deliver(&mut self.readers, member, at, partition, &TopicEpoch::UNKNOWN, delivery);
+    }
+
+    /// Notes the end of the last step. What the runner then does to clients and nodes begins no outage.
+    pub fn end_steps(&mut self, at: SimTime) {
+        self.watched_until = Some(at);
+    }
+
+    /// Returns the outages that are not in the log yet, as if the run ended now.
+    pub fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
+        let is_late = |cursor: &&cursor::ReadCursor| {
+            cursor.waiting_since().is_some() && cursor.is_late_at(&self.readers[cursor.reader], now)
+        };
+        let late: Vec<_> = self.logs.cursors().filter(is_late).collect();
+
+        let mut outages = Vec::new();
+        for (index, reader) in self.readers.iter().enumerate() {
+            let mut own = late.iter().copied().filter(|cursor| cursor.reader == index).peekable();
+            if own.peek().is_none() && reader.waits.outages().is_empty() && reader.interrupted.is_empty() {
+                continue;
+            }
+
+            let mut reader = reader.clone();
+            let mut log = Log::default();
+            let watched_until = self.watched_until.unwrap_or(SimTime::END);
+            reader.note_recovery(&mut log);
+            own.for_each(|cursor| cursor.clone().set_wanted(&mut reader, now, false));
+            reader.cut_processing_short(now.min(reader.until));
+            reader.close_outages(SimTime::END, watched_until, &mut log);
+            outages.extend(log.iter().chain(reader.interrupted.iter()).cloned());
+        }
+        outages
+    }
+}

@@ -1,0 +1,166 @@
+//! Looks up the causes of the waits that are going on, and closes the outages that no wait can prolong.
+
+use wire::sans_io::Nanos;
+use world::{ProcId, SimTime};
+
+use super::Readers;
+use super::clients::follow_owner;
+use super::cursor::ReadCursor;
+use super::reader::Reader;
+use crate::outage::MIN_OUTAGE;
+use crate::outage::cause::{Backlog, Chain, Diagnosis, Unread};
+use crate::outage::interval::{Log, Pace};
+use crate::outage::view::Sources;
+
+/// How long before a message is late its cause is first looked up. This covers the time until the next sample.
+const LOOKAHEAD: Nanos = Nanos::from_millis(400);
+
+/// The waits of one reader that are going on.
+#[derive(Clone, Copy)]
+struct OpenWaits<'a> {
+    since: SimTime,
+    /// The partition with the longest wait among those that are late, or else among those that soon will be.
+    worst: Option<&'a ReadCursor>,
+    is_late: bool,
+}
+
+impl Readers {
+    /// Adds the consumers among the processes that have started since the last sample.
+    pub fn add_started(&mut self, sources: Sources<'_>) {
+        for (proc, at) in std::mem::take(&mut self.started) {
+            self.add_client(&Diagnosis::new(sources, sources.run.cluster_of(proc)), proc, at);
+        }
+    }
+
+    pub fn sample(&mut self, sources: Sources<'_>, pace: Pace, log: &mut Log) {
+        let now = sources.world.now();
+        // A recovery that is slow is watched like the steps.
+        if pace.may_open && self.watched_until.is_some() {
+            self.watched_until = Some(now);
+        }
+
+        for member in std::mem::take(&mut self.returned) {
+            let reader = &mut self.readers[member.reader];
+            let absence = Diagnosis::new(sources, reader.cluster).absence(reader.members[member.index].proc);
+            reader.backlog = absence.map(|chain| Backlog { from: SimTime::ZERO, until: now, chain });
+        }
+        for index in 0..self.readers.len() {
+            self.update_presence(index, now, |name| sources.run.restart_is_pending(name));
+            let reader = &mut self.readers[index];
+            if !reader.resets.is_empty() {
+                reader.report_resets(&Diagnosis::new(sources, reader.cluster), log);
+            }
+        }
+
+        if !self.readers.is_empty() && may_be_late_soon(self.oldest_wait, now) {
+            self.sample_waits(sources, pace, log);
+        }
+    }
+
+    fn sample_waits(&mut self, sources: Sources<'_>, pace: Pace, log: &mut Log) {
+        let now = sources.world.now();
+        let mut all = vec![OpenWaits { since: now, worst: None, is_late: false }; self.readers.len()];
+        for cursor in self.logs.cursors_mut() {
+            let Some(since) = cursor.waiting_since() else { continue };
+            let open = &mut all[cursor.reader];
+            open.since = open.since.min(since);
+            if may_be_late_soon(since, now) {
+                let reader = &mut self.readers[cursor.reader];
+                follow_owner(sources.world, reader, cursor);
+                open.consider(reader, cursor, now);
+            }
+        }
+
+        self.oldest_wait = all.iter().map(|open| open.since).min().unwrap_or(now);
+        for (reader, open) in self.readers.iter_mut().zip(all) {
+            reader.close_outages(open.since, self.watched_until.unwrap_or(SimTime::END), log);
+            let Some(cursor) = open.worst.filter(|_| now < reader.until) else { continue };
+            let diagnosis = Diagnosis::new(sources, reader.cluster);
+            if open.is_late {
+                reader.explain_outage(&diagnosis, cursor, pace);
+            } else if pace.may_open {
+                reader.affected = cursor.last_owner.unwrap_or(0);
+                reader.early_cause = Some((now, reader.cause_of_wait(&diagnosis, cursor, None)));
+            }
+        }
+    }
+}
+
+fn may_be_late_soon(since: SimTime, now: SimTime) -> bool {
+    (now + LOOKAHEAD).since(since) >= MIN_OUTAGE
+}
+
+impl<'a> OpenWaits<'a> {
+    fn consider(&mut self, reader: &Reader, cursor: &'a ReadCursor, now: SimTime) {
+        let is_longer = self.worst.is_none_or(|worst| cursor.waiting_since() < worst.waiting_since());
+        if self.is_late && !is_longer {
+            return;
+        }
+        if cursor.is_late_at(reader, now) {
+            self.worst = Some(cursor);
+            self.is_late = true;
+        } else if !self.is_late && is_longer && cursor.is_late_at(reader, now + LOOKAHEAD) {
+            self.worst = Some(cursor);
+        }
+    }
+}
+
+impl Reader {
+    fn explain_outage(&mut self, diagnosis: &Diagnosis<'_>, cursor: &ReadCursor, pace: Pace) {
+        let now = diagnosis.now;
+        let since = cursor.waiting_since().expect("a late message waits");
+        let outage = self.waits.cover(since, now);
+        outage.add_partition(&cursor.partition);
+        // After the last step, the runner itself closes clients and restarts nodes. That is no cause.
+        if outage.has_cause() && !(pace.may_open && outage.needs_cause(now, pace)) {
+            return;
+        }
+        if !outage.has_cause() {
+            self.affected = cursor.last_owner.unwrap_or(0);
+        }
+
+        let earlier_phase = outage.backlog(since, now);
+        let chain = self.cause_of_wait(diagnosis, cursor, earlier_phase.as_ref());
+        let waiting = cursor.owner.map_or(&self.members[..], |owner| &self.members[owner..=owner]);
+        let outage = self.waits.cover(since, now);
+        outage.add_error(now, |period| {
+            waiting
+                .iter()
+                .find_map(|member| diagnosis.history.process(member.proc).error_behind(None, period))
+        });
+        outage.add_cause(now, chain);
+    }
+
+    fn cause_of_wait(
+        &self,
+        diagnosis: &Diagnosis<'_>,
+        cursor: &ReadCursor,
+        earlier_phase: Option<&Backlog>,
+    ) -> Chain {
+        let now = diagnosis.now;
+        let since = cursor.waiting_since().expect("only a wait has a cause");
+        let members: Vec<ProcId> = self.members.iter().map(|member| member.proc).collect();
+        let owner = cursor.owner.map(|index| members[index]);
+        let is_program = |proc: &ProcId| {
+            diagnosis
+                .client_of(*proc)
+                .is_some_and(|client| matches!(client.kind, scenario::ClientKind::Program(_)))
+        };
+        if let Some(program) = owner.filter(is_program) {
+            return diagnosis.program_wait(program, &cursor.partition, since);
+        }
+
+        let unread = Unread {
+            partition: cursor.partition.clone(),
+            since,
+            owner: owner.filter(|proc| diagnosis.world.client(*proc).is_some()),
+            group: self.group.as_deref(),
+            members: &members,
+            backlog: earlier_phase
+                .or(self.backlog.as_ref().filter(|backlog| backlog.accounts_for(since, now))),
+            earlier_phase,
+            is_advancing: cursor.received_at.is_some_and(|at| now.since(at) <= MIN_OUTAGE),
+        };
+        diagnosis.with_last_requests(owner.unwrap_or(members[0]), diagnosis.consumer_wait(&unread))
+    }
+}
