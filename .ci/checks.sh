@@ -66,6 +66,7 @@ job merge programs
 check services 20 "checked python $databases" \
   "tests/interop/services/run $checked --ignore=test_{deps,http,schemas,search,stack_dumps}.py"
 check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked"
+check program-outages 10 "checked $languages" "tests/interop/program-outages --highwater $checked"
 # The digest comes first: it fetches the release, without which the lack of Maven is refused before that of Java.
 check simulated-kafka 20 "checked python java" "tests/interop/releases --highwater $checked digest refusals checksums"
 
@@ -187,6 +188,7 @@ check crash 30 "checked python" "
 
 job nightly programs
 check programs-full 240 "checked $languages $databases" "tests/interop/programs --full --highwater $checked"
+check program-outages-full 60 "checked $languages" "tests/interop/program-outages --draws 100 --highwater $checked"
 check library-services 60 "checked $languages jq kcat" "
   (cd tests/interop/hunt/go && go vet ./...)
   tests/interop/hunt/run $checked -- --faults lost-ack,kill-before-commit,restart --seeds 1..3"

@@ -367,6 +367,12 @@ impl Executor {
 
         let mut outcome =
             runner::run(&scenario, &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) })?;
+
+        // The faults of a test are meant to make programs wait. That is no finding, and must not tell failures apart.
+        let programs: Vec<String> = scenario.programs().flat_map(|(client, _)| client.processes()).collect();
+        outcome.report.outages.retain(|outage| !programs.contains(&outage.client));
+        outcome.report.programs.values_mut().for_each(|program| program.unseen_wait = None);
+
         Ok(Run {
             census: std::mem::take(&mut outcome.census),
             starts: outcome.starts.remove(&setup.options.name).unwrap_or_default(),

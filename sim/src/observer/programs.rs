@@ -7,6 +7,7 @@ use checkers::handling::DependencyFault;
 use checkers::program::{ProgramFinding, ProgramVerdict, Programs};
 use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
+use history::outage::Outages;
 use reports::ProgramReport;
 use scenario::Scenario;
 use wire::TopicPartition;
@@ -93,13 +94,14 @@ pub(super) struct ProgramWatcher<'a> {
     pub verdicts: &'a mut Option<Box<ProgramVerdicts>>,
     pub clients: &'a mut Clients,
     pub checkers: &'a mut Checkers,
+    pub outages: &'a mut Outages,
 }
 
 impl Subscriber for ProgramWatcher<'_> {
     #[inline(always)]
     fn on_event(&mut self, event: &Observed<'_>) {
         if let Some(verdicts) = self.verdicts {
-            watch(verdicts, self.clients, self.checkers, event);
+            watch(verdicts, self.clients, self.checkers, self.outages, event);
         }
     }
 
@@ -118,6 +120,7 @@ fn watch(
     verdicts: &mut ProgramVerdicts,
     clients: &mut Clients,
     checkers: &mut Checkers,
+    outages: &mut Outages,
     event: &Observed<'_>,
 ) {
     let (at, process) = (event.sim_event.at, &event.process.name);
@@ -147,6 +150,14 @@ fn watch(
             effects.reads.into_iter().for_each(|read| checkers.on_program_read(read));
             for (partition, ack) in effects.acks {
                 checkers.on_acknowledged(event.proc, &partition, ack);
+            }
+
+            match (event.world, kind) {
+                (Some(world), SimEventKind::Proc(change)) => {
+                    outages.on_program_lifecycle(world, &verdicts.scenario, event.proc, change)
+                }
+                (Some(world), _) => outages.on_program_traffic(world, at, event.proc, &effects.traffic),
+                (None, _) => {}
             }
         }
         _ => {}

@@ -135,6 +135,7 @@ macro_rules! for_each_subscriber {
                 verdicts: &mut $observer.verdicts,
                 clients: &mut $observer.clients,
                 checkers: &mut $observer.checkers,
+                outages: &mut $observer.outages,
             },
             $observer.mirrors,
             $observer.node_events,

@@ -5,10 +5,13 @@ use history::ClusterState;
 use history::outage::{Awaited, RunView};
 use reports::{Cause, Unsettled};
 use scenario::{ClusterId, Scenario};
-use world::{ProcId, World};
+use world::{ProcId, SimTime, World};
 
 use super::environment::ClusterProbe;
 use super::{RunFailure, ScenarioRunner};
+
+/// A wait begins with the first message after its fault, so a little of it is always unseen.
+const MIN_UNSEEN_SECONDS: f64 = 2.0;
 
 impl ScenarioRunner {
     #[inline]
@@ -57,6 +60,17 @@ impl ScenarioRunner {
                 Unsettled { out_of_sync: self.since_origin(causes), ..Unsettled::default() }
             }
         }
+    }
+
+    /// Describes the wait that a program may have had, if that is clearly longer than its outages.
+    pub(super) fn unseen_wait_of(&self, program: &str, now: SimTime) -> Option<String> {
+        let processes = self.scenario.clients.iter().find(|client| client.name == program)?.processes();
+        let outages = &self.observer.outages;
+        let unseen = outages.longest_unseen_wait(&processes)?;
+
+        let seen = outages.longest(now, |process, _| processes.iter().any(|name| name == process));
+        (unseen.seconds() >= seen + MIN_UNSEEN_SECONDS)
+            .then(|| unseen.describe(program, self.observer.origin))
     }
 
     /// Converts the times of steps to those of the report.

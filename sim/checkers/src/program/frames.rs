@@ -8,8 +8,10 @@ use codecs::StdCodecs;
 use wire::batch::{Batch, BatchHeader, Batches};
 use wire::frame::{RequestHeader, ResponseHeader};
 use wire::framing::decode_versioned_or_later;
-use wire::messages::{AnyRequest, AnyResponse, FetchResponse, OffsetFetchResponse, ProduceRequest};
-use wire::records::ConsumerProtocolAssignment;
+use wire::messages::{
+    AnyRequest, AnyResponse, FetchResponse, JoinGroupRequest, OffsetFetchResponse, ProduceRequest,
+};
+use wire::records::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use wire::sorted::SortedSet;
 use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
 
@@ -59,12 +61,15 @@ pub enum Request {
     /// With KIP-848, the session timeout is the broker's.
     Join {
         group: Arc<str>,
+        topics: Vec<Arc<str>>,
         session_timeout_ms: Option<i32>,
         max_poll_interval_ms: i32,
     },
     /// SyncGroup or ConsumerGroupHeartbeat for a group. The response may have an assignment.
     Sync(Arc<str>),
     Leave(Arc<str>),
+    /// The topics that it names.
+    Metadata(Vec<Arc<str>>),
     /// ShareFetch or ShareAcknowledge.
     Share(ShareRequest),
     /// OffsetFetch for one group.
@@ -183,6 +188,7 @@ impl Decoder {
             | EndTxn
             | JoinGroup
             | SyncGroup
+            | Metadata
             | LeaveGroup
             | ShareFetch
             | ShareAcknowledge
@@ -266,16 +272,27 @@ impl Decoder {
                 transactional_id: request.transactional_id.to_string(),
                 commit: request.committed,
             },
+            AnyRequest::Metadata(request) => {
+                let names = request.topics.iter().flatten().filter_map(|topic| topic.name.as_deref());
+                Request::Metadata(names.map(Arc::from).collect())
+            }
             AnyRequest::SyncGroup(request) => Request::Sync((*request.group_id).into()),
             AnyRequest::LeaveGroup(request) => Request::Leave((*request.group_id).into()),
             AnyRequest::JoinGroup(request) => Request::Join {
                 group: (*request.group_id).into(),
+                topics: subscribed_topics(&request),
                 session_timeout_ms: Some(request.session_timeout_ms),
                 max_poll_interval_ms: request.rebalance_timeout_ms,
             },
             AnyRequest::ConsumerGroupHeartbeat(request) => match request.member_epoch {
                 0 => Request::Join {
                     group: (*request.group_id).into(),
+                    topics: request
+                        .subscribed_topic_names
+                        .iter()
+                        .flatten()
+                        .map(|it| Arc::from(&**it))
+                        .collect(),
                     session_timeout_ms: None,
                     max_poll_interval_ms: request.rebalance_timeout_ms,
                 },
@@ -437,6 +454,18 @@ impl Decoder {
         let topic = if name.is_empty() { self.topics.get(&id)?.clone() } else { name.into() };
         (!self.hidden.contains(&topic)).then_some(TopicPartition { topic, partition })
     }
+}
+
+fn subscribed_topics(request: &JoinGroupRequest<'_>) -> Vec<Arc<str>> {
+    let Some(protocol) = request.protocols.first().filter(|_| request.protocol_type == "consumer") else {
+        return Vec::new();
+    };
+    let decoded = decode_versioned_or_later::<ConsumerProtocolSubscription>(&protocol.metadata);
+    decoded
+        .iter()
+        .flat_map(|(subscription, _)| &subscription.topics)
+        .map(|topic| Arc::from(&**topic))
+        .collect()
 }
 
 pub fn api(request: &Rope) -> Option<ApiKey> {

@@ -192,6 +192,11 @@ impl MessageHistory {
         }
     }
 
+    /// Ends waits without an outcome.
+    pub(crate) fn withdraw(&mut self, numbers: Range<u64>) {
+        self.end_waits(numbers, MessageState::Settled);
+    }
+
     /// Handles a `send` in a transaction that has thrown at once. The next message takes its number, so it gets no entry.
     pub(crate) fn on_rejected(&mut self, at: SimTime) -> MessageCounts {
         self.ended_waits = vec![EndedWait { due: at, count: 1 }];

@@ -237,6 +237,16 @@ impl Interval {
         self.current = Some((now, index));
     }
 
+    /// Records causes that were looked up before the outage was known. Each has held from its time on.
+    pub fn add_past_causes(&mut self, causes: &[(SimTime, Chain)]) {
+        let known_until = self.current.map_or(self.from, |(at, _)| at);
+        for (at, chain) in causes {
+            if !self.has_cause() || (known_until..=self.to).contains(at) {
+                self.add_cause((*at).clamp(self.from, self.to), chain.clone());
+            }
+        }
+    }
+
     /// Adds a phase, or prolongs the one with the same causes. Returns its index.
     fn add_phase(&mut self, phase: Phase) -> usize {
         if let Some(index) = self.phases.iter().position(|known| known.chain.is_like(&phase.chain)) {

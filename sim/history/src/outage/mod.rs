@@ -10,6 +10,7 @@
 mod calls;
 mod cause;
 mod interval;
+mod programs;
 mod readers;
 mod view;
 mod waits;
@@ -31,6 +32,7 @@ use calls::BlockingCall;
 pub use cause::Awaited;
 use cause::{Chain, Diagnosis};
 use interval::{Interval, Log};
+pub use programs::UnseenWait;
 use readers::Readers;
 pub use view::RunView;
 use view::Sources;
@@ -49,6 +51,7 @@ pub struct Outages {
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
     detector: Detector,
+    programs: programs::ProgramProcesses,
 }
 
 #[derive(Clone, Default)]
@@ -306,6 +309,7 @@ impl Outages {
         for proc in self.history.take_new_failures() {
             self.diagnose_failure(run, world, proc);
         }
+        self.sample_programs(run, world);
         let may_open = self.may_open();
         let detector = &mut self.detector;
         detector.sample(Sources { run, world, history: &self.history }, may_open);

@@ -56,6 +56,7 @@ impl ScenarioRunner {
         self.add_crashes(&mut programs);
         for (client, program) in &mut programs {
             program.needs_missing_feature = !self.observer.programs.missing_features(client).is_empty();
+            program.unseen_wait = self.unseen_wait_of(client, probe.now());
             program.snapshots = self.stalls_of(client, result);
             self.observer.liveness_probes.report(client, program, &|at| self.observer.seconds(at));
         }

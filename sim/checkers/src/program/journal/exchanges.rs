@@ -167,9 +167,14 @@ impl Journal {
                 let transaction = self.output.on_end_request(act, &transactional_id, commit);
                 Awaits::EndTxn { transaction, commit }
             }
-            Request::Join { group, session_timeout_ms, max_poll_interval_ms } => {
+            Request::Join { group, topics, session_timeout_ms, max_poll_interval_ms } => {
+                shared.effects.traffic.push(Traffic::Joining { group: group.clone(), topics });
                 self.on_join(act, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
                 Awaits::Assignment(group)
+            }
+            Request::Metadata(topics) => {
+                shared.effects.traffic.push(Traffic::Named(topics));
+                Awaits::Other
             }
             Request::Sync(group) => Awaits::Assignment(group),
             Request::Leave(group) if self.stopped_at.is_none() => {

@@ -25,6 +25,13 @@ pub enum Traffic {
     Closed(ConnId),
     /// Something that producers wait for was slow, throttled or refused.
     HeldUp,
+    /// A Metadata request has asked for these topics.
+    Named(Vec<Arc<str>>),
+    /// A consumer asks to join a group, and subscribes to these topics.
+    Joining {
+        group: Arc<str>,
+        topics: Vec<Arc<str>>,
+    },
     /// One consumer in the process has got its whole assignment.
     Assigned {
         group: Arc<str>,

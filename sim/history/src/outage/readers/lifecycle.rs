@@ -70,6 +70,16 @@ impl Readers {
         }
     }
 
+    /// Notes that a member wants no more messages, although its process may go on.
+    pub fn leave(&mut self, member: MemberId, at: SimTime) {
+        let reader = &mut self.readers[member.reader];
+        reader.members[member.index].topics.clear();
+        for cursor in self.logs.cursors_of(member.reader).filter(|it| it.owner == Some(member.index)) {
+            cursor.set_owner(reader, at, None);
+        }
+        self.update_wanted(member.reader, at);
+    }
+
     /// Ends the start of a group early: from now on, a change of its members is to blame for a rebalance.
     fn end_startup(&mut self, index: usize, at: SimTime) {
         let reader = &mut self.readers[index];

@@ -11,7 +11,8 @@ use super::Writer;
 use crate::messages::{EndedWait, MessageCounts, MessageHistory, numbers_of};
 use crate::outage::Outages;
 use crate::outage::interval::Subject;
-use crate::run::FailedBatch;
+use crate::outage::waits::LateWait;
+use crate::run::{Chain, FailedBatch};
 
 impl Outages {
     /// Returns the history of the messages of a process.
@@ -164,6 +165,28 @@ impl Outages {
     ) {
         self.detector.writers.of(proc).messages.on_failed(numbers, fate);
         self.add_failure(proc, batch, fate);
+    }
+
+    /// Forgets waiting messages of a program, which have gone back into its client.
+    pub(in crate::outage) fn withdraw_messages(&mut self, proc: ProcId, numbers: Range<u64>) {
+        self.detector.writers.of(proc).messages.withdraw(numbers);
+    }
+
+    /// Adds a wait that no sample has seen. Each of `causes` has held from its time on.
+    pub(in crate::outage) fn add_past_wait(
+        &mut self,
+        proc: ProcId,
+        wait: LateWait<'_>,
+        causes: &[(SimTime, Chain)],
+    ) {
+        self.detector.writers.of(proc).outages.waits.add(wait).add_past_causes(causes);
+    }
+
+    /// Takes back the count of a message whose past wait has ended at `at`.
+    pub(in crate::outage) fn uncount_message(&mut self, proc: ProcId, at: SimTime) {
+        let outage = self.detector.writers.of(proc).outages.waits.cover(at, at);
+        // Its outage may have gone to the log.
+        outage.messages = outage.messages.saturating_sub(1);
     }
 
     /// Marks the end of the last step. From here on, a late message only prolongs an outage that has begun.

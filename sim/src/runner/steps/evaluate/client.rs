@@ -172,25 +172,48 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns the longest outage of a client or a group, in milliseconds.
-    pub(super) fn longest_outage(&mut self) -> Option<f64> {
+    pub(super) fn longest_outage(&mut self, bounds: Bounds) -> Option<f64> {
         if self.memo.outage_owners.is_none() {
             self.memo.outage_owners = Some(self.outage_owners()?);
         }
         let (processes, group) = self.memo.outage_owners.as_ref()?;
+        let observer = &self.runner.observer;
+        let is_own = |process: &str| processes.iter().any(|name| name == process);
 
-        let seconds = self.runner.observer.outages.longest(SimTime(self.now), |process, its_group| {
-            processes.iter().any(|name| name == process) || (group.is_some() && group.as_deref() == its_group)
+        // A program can join another group at any time.
+        let joined = observer.outages.program_groups(is_own);
+        let seconds = observer.outages.longest(SimTime(self.now), |process, its_group| {
+            is_own(process) || group.iter().chain(&joined).any(|group| Some(group.as_str()) == its_group)
         });
+        let ms = (seconds * 1e3).round();
+
+        // A program's true outage lies between what was seen and what was possible, so no bound in between is decided.
+        if let Some(unseen) = observer.outages.longest_unseen_wait(processes) {
+            let possible_ms = (unseen.seconds() * 1e3).round();
+            let may_exceed = bounds.high.is_some_and(|high| ms <= high && high < possible_ms);
+            let may_reach = bounds.low.is_some_and(|low| ms < low && low <= possible_ms);
+            if may_exceed || may_reach {
+                let name = self.name();
+                return self.missing(|| {
+                    let wait = unseen.describe(name, observer.origin);
+                    format!("longest outage unknown: requests show {seconds:.1} s, but {wait}")
+                });
+            }
+        }
+
         self.note(|| format!("longest outage {seconds:.3}s"));
-        Some((seconds * 1e3).round())
+        Some(ms)
     }
 
     fn outage_owners(&mut self) -> Option<(Vec<String>, Option<String>)> {
         let scenario = &self.runner.scenario;
         let name = self.name();
         if matches!(self.condition.subject, Subject::Group(_)) {
-            self.check_own_members()?;
-            return Some((Vec::new(), Some(scenario.cluster.qualify(name))));
+            let group = scenario.cluster.qualify(name);
+            if !self.runner.observer.outages.program_groups(|_| true).contains(&group) {
+                self.check_own_members()?;
+            }
+            return Some((Vec::new(), Some(group)));
         }
 
         self.stats()?;
@@ -203,6 +226,11 @@ impl<'a> Evaluator<'a> {
             _ => None,
         };
         let processes = if client.name == name { client.processes() } else { vec![name.to_owned()] };
+        let is_program = matches!(client.kind, ClientKind::Program(_));
+        if is_program && !self.runner.observer.outages.has_program_traffic(&processes) {
+            return self
+                .missing(|| format!("longest outage unknown: {name} has sent no Produce or Fetch request"));
+        }
         Some((processes, group.map(|group| scenario.cluster.qualify(group))))
     }
 }

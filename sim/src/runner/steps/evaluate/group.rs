@@ -75,7 +75,7 @@ impl Evaluator<'_> {
         })
     }
 
-    /// Only the scenario's own consumers show what they process, and for how long they wait.
+    /// Only the scenario's own consumers show what they process.
     pub(super) fn check_own_members(&mut self) -> Option<()> {
         let name = self.name();
         if self.runner.observer.clients.has_started_member(name) {
