@@ -41,6 +41,13 @@ impl Producer {
         self.accumulator.first_queued_messages()
     }
 
+    /// Returns the last pause before a request for a producer id or a transaction is retried. It may have ended.
+    pub fn last_backoff(&self) -> Option<Timer> {
+        let of_transaction = self.transactions.as_ref().and_then(|it| it.retry_at);
+        let end = self.idempotence.retry_at.max(of_transaction)?;
+        Some(Timer::ending(end, self.config.common.retry_backoff.initial, TimerSetting::RetryBackoff))
+    }
+
     /// Returns true if the producer is idempotent, and sends nothing until a broker has given it an id.
     pub fn lacks_producer_id(&self) -> bool {
         self.config.idempotence && self.idempotence.identity().is_none()

@@ -306,6 +306,10 @@ impl Interval {
         if self.main_cause().is_some() {
             self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
         }
+        if ended && matches!(self.kind, OutageKind::Stalled | OutageKind::Behind | OutageKind::Uncommitted) {
+            self.phases.iter_mut().for_each(|phase| phase.chain.end_at(self.to));
+        }
+
         let error = self.error.or(self.main_error().map(ReportedError::Code));
         let phases = self.phases.into_iter().map(|phase| OutagePhase {
             from_seconds: seconds(phase.from.min(self.to)),
