@@ -7,6 +7,7 @@ mod chaos;
 mod checkpoints;
 mod claims;
 mod clusters;
+mod consumer_waits;
 mod describe;
 mod draws;
 mod extremes;

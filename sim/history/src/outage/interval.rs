@@ -362,6 +362,17 @@ impl Log {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Takes over the outages of a client that has recovered after all.
+    pub fn add_recovered(&mut self, outages: Log) {
+        for outage in outages.0 {
+            self.add(Some(OutageReport { ended: true, ..outage }));
+        }
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = &OutageReport> {
         self.0.iter()
     }
