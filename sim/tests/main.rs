@@ -55,6 +55,7 @@ mod single_faults;
 mod statistics;
 mod sweeps;
 mod throttles;
+mod timers;
 mod tools;
 mod traffic;
 mod transcripts;

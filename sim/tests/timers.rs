@@ -1,0 +1,93 @@
+//! A cause names the timer that has decided the wait, and the film blames the same fault as the report.
+
+use history::film::format::Kind;
+use reports::{CauseKind, OutageReport};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+
+use crate::outages::load;
+
+fn longest_outage(changes: Value) -> OutageReport {
+    let report = runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report;
+    report.outages.into_iter().max_by(|a, b| a.seconds().total_cmp(&b.seconds())).expect("there is an outage")
+}
+
+fn settings(outage: &OutageReport) -> Vec<String> {
+    outage.causes().iter().filter_map(|cause| Some(cause.setting.as_ref()?.to_string())).collect()
+}
+
+fn billing(config: Value) -> Value {
+    json!({ "billing": { "consumer": { "topics": ["orders"], "group": "billing", "config": config } } })
+}
+
+#[test]
+fn a_follower_that_is_cut_off_leaves_by_the_timer_that_expires_first() {
+    for (others, setting) in
+        [("rest", "broker.session.timeout.ms=9000"), ("broker-1", "replica.lag.time.max.ms=12000")]
+    {
+        let outage = longest_outage(json!({
+            "cluster": { "config": { "replica.lag.time.max.ms": 12000 } },
+            "steps": [{ "wait": "2s" }, { "cut": { "between": ["broker-2", others] } }, { "wait": "20s" }],
+        }));
+        assert_eq!(settings(&outage), [setting]);
+    }
+}
+
+#[test]
+fn a_producer_whose_leader_loses_power_waits_for_the_timer_that_expires_last() {
+    for (timeout, setting) in [(14000, "request.timeout.ms=14000"), (1000, "broker.session.timeout.ms=9000")]
+    {
+        let config = json!({ "request.timeout.ms": timeout, "socket.connection.setup.timeout.ms": 1000,
+            "socket.connection.setup.timeout.max.ms": 1000 });
+        let outage = longest_outage(json!({
+            "clients": { "shop": { "producer": { "config": config } } },
+            "steps": [{ "wait": "2s" }, { "power_off": "broker-1" }, { "wait": "20s" }],
+        }));
+        assert_eq!(settings(&outage), [setting]);
+    }
+}
+
+#[test]
+fn a_timer_that_was_far_from_expiring_is_not_named() {
+    let outage = longest_outage(json!({
+        "steps": [{ "wait": "2s" }, { "pause": "broker-2" }, { "wait": "2s" }, { "resume": "broker-2" }, { "wait": "2s" }],
+    }));
+    assert_eq!(outage.causes()[0].kind, CauseKind::FollowerSession);
+    assert_eq!(settings(&outage), [""; 0]);
+}
+
+#[test]
+fn a_leader_without_a_successor_is_not_said_to_get_one() {
+    let outage = longest_outage(json!({
+        "steps": [{ "stop": "broker-2" }, { "wait": "3s" }, { "kill": "broker-1" }, { "wait": "4s" }, { "kill": "shop" }],
+    }));
+    assert_eq!(outage.causes()[0].kind, CauseKind::LeaderNotReplaced);
+    assert_eq!(settings(&outage), [""; 0]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_lost_join_group_request_waits_for_the_poll_interval() {
+    let outage = longest_outage(json!({
+        "clients": billing(json!({ "max.poll.interval.ms": 100_000, "auto.offset.reset": "earliest" })),
+        "steps": [{ "wait": "2s" }, { "power_off": { "coordinator_of": "billing" }, "as": "old" }, { "wait": "20s" },
+            { "start": "old" }, { "wait": "100s" }],
+    }));
+    assert_eq!(settings(&outage), ["max.poll.interval.ms=100000"]);
+    assert!((105.0..112.0).contains(&outage.seconds()), "{outage:#?}");
+}
+
+#[test]
+fn the_film_blames_the_fault_during_the_session_that_has_expired() {
+    let scenario = load(json!({
+        "clients": billing(json!({ "session.timeout.ms": 6000 })),
+        "steps": [{ "wait": "9500ms" }, { "pause": "billing" }, { "wait": "5s" }, { "resume": "billing" }, { "wait": "12s" },
+            { "cut": { "between": ["billing", "brokers"] } }, { "wait": "7s" }, { "kill": "billing" }],
+    }));
+    let options = RunOptions { film: true, ..RunOptions::of_seed(1) };
+    let facts = runner::run(&scenario, &options).unwrap().film.unwrap().facts;
+
+    let departure = facts.iter().rfind(|fact| matches!(fact.kind, Kind::Left { .. })).unwrap();
+    let cause = &facts[departure.cause.unwrap()].kind;
+    assert!(matches!(cause, Kind::Step { verb } if verb == "cut"), "{cause:?}");
+}
