@@ -28,6 +28,15 @@ pub struct Processing {
     pub done_at: SimTime,
 }
 
+/// The offset at which a consumer goes on reading: that of a reset, or of the first record of a poll.
+pub struct Position {
+    pub process: String,
+    pub partition: TopicPartition,
+    pub offset: i64,
+    /// The number of records that had been written by then. A later one may reuse a lower offset.
+    pub written: usize,
+}
+
 #[derive(Default)]
 pub struct Clients {
     /// The plain producers, in the order by which polls refer to them.
@@ -41,8 +50,8 @@ pub struct Clients {
     pub unfinished: Vec<Processing>,
     /// The time at which each process first had a position in a partition.
     pub first_positions: BTreeMap<(String, TopicPartition), SimTime>,
-    /// Each position that a poll or a reset has given a process, in order.
-    pub positions: Vec<(String, TopicPartition, i64)>,
+    /// In order.
+    pub positions: Vec<Position>,
     /// The highest position that the mirror has ever had on its source, in any topic of that name.
     pub mirror_positions: BTreeMap<TopicPartition, i64>,
 }
@@ -76,7 +85,7 @@ impl Clients {
                 }
             }
             ClientEvent::PositionReset { partition, to, .. } => {
-                self.positions.push((process.to_owned(), partition.clone(), *to));
+                self.add_position(logs, process, partition, *to);
                 self.first_positions.entry((process.to_owned(), partition.clone())).or_insert(world.now());
             }
             ClientEvent::Polled(polled) => self.on_poll(logs, process, polled),
@@ -93,10 +102,17 @@ impl Clients {
         self.unfinished = self.processings.extract_if(.., |it| it.done_at > now).collect();
     }
 
+    fn add_position(&mut self, logs: &Logs, process: &str, partition: &TopicPartition, offset: i64) {
+        self.positions.push(Position {
+            process: process.to_owned(),
+            partition: partition.clone(),
+            offset,
+            written: logs.records.len(),
+        });
+    }
+
     fn on_poll(&mut self, logs: &Logs, process: &str, polled: &Polled) {
-        if let Some(last) = polled.records.last() {
-            self.positions.push((process.to_owned(), polled.partition.clone(), last.offset + 1));
-        }
+        self.add_position(logs, process, &polled.partition, polled.records[0].offset);
 
         let records =
             polled.by_epoch().flat_map(|(epoch, records)| records.iter().map(move |it| (epoch, it)));

@@ -45,6 +45,8 @@ pub enum Doubt {
     MirrorPosition,
     /// The mirror ended before a copy was acknowledged, and that copy is gone.
     UnacknowledgedCopy,
+    /// A consumer has passed over a record, but its group's committed offset would lead back to it.
+    SkipIsUncommitted,
     /// A killed producer's message is on no disk, but was rejected with an error that can also follow an append. It may
     /// count as failed or as indefinite.
     RejectedAttempt,
@@ -172,23 +174,22 @@ impl Truth {
 
         let logs = evidence.logs;
         let committed = evidence.committed.get(group.name);
-        // A group that has committed nothing goes on from wherever its consumer is.
-        let next_offset = |partition: &TopicPartition| {
-            let mut positions = evidence.clients.positions.iter();
-            let latest = positions.rfind(|(process, at, _)| is_member(process) && at == partition);
-            committed.and_then(|it| it.get(partition)).or(latest.map(|(.., offset)| offset)).copied()
-        };
         let is_being_processed = |id: RecordId| {
             evidence.clients.unfinished.iter().any(|it| it.record == id && is_member(&it.process))
         };
         let is_unread = |id: RecordId| !times_processed.contains_key(&id) && !is_being_processed(id);
-        for (_, record) in logs.of_topic(group.topic).filter(|(id, _)| is_unread(*id)) {
+        for (id, record) in logs.of_topic(group.topic).filter(|(id, _)| is_unread(*id)) {
             let mut doubt = match record.visibility {
                 Visibility::Committed => None,
                 Visibility::Aborted => continue,
                 Visibility::Open => Some(Doubt::OpenTransaction),
             };
-            let is_passed = next_offset(&record.partition).is_some_and(|next| record.offset < next);
+            let commit = committed.and_then(|it| it.get(&record.partition));
+            let is_below_commit = commit.is_some_and(|it| record.offset < *it);
+            let mut positions = evidence.clients.positions.iter();
+            let position = positions.rfind(|it| is_member(&it.process) && it.partition == record.partition);
+            let is_passed =
+                is_below_commit || position.is_some_and(|it| record.offset < it.offset && id < it.written);
             // A group's account of a partition begins with its first position there.
             let began = evidence
                 .clients
@@ -203,6 +204,10 @@ impl Truth {
                 Fate::Expired | Fate::Deleted | Fate::Compacted if !has_begun => continue,
                 Fate::Present if committed.is_none() || is_passed && is_leaderless(logs, record) => {
                     doubt = Some(Doubt::NoLeader);
+                    "skipped"
+                }
+                Fate::Present if is_passed && commit.is_some() && !is_below_commit => {
+                    doubt = Some(Doubt::SkipIsUncommitted);
                     "skipped"
                 }
                 Fate::Present if is_passed => "skipped",

@@ -2,7 +2,7 @@
 
 use broker_core::event::Event;
 use client::{ClientEvent, Process};
-use wire::TopicPartition;
+use wire::{TopicPartition, Uuid};
 use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
 use crate::judge_of_counts::logs::Logs;
@@ -28,6 +28,7 @@ pub enum Fact {
 /// A data record that the latest leader of its partition has appended.
 pub struct Appended {
     pub partition: TopicPartition,
+    pub topic_id: Uuid,
     pub offset: i64,
     pub epoch: i32,
     pub transaction_of: Option<i64>,
@@ -108,6 +109,7 @@ fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
                 .filter(|it| !logs.has_later_leader(it) && !logs.is_topic_deleted(it))
                 .map(|it| Appended {
                     partition: partition.clone(),
+                    topic_id: it.topic_id,
                     offset: it.offset,
                     epoch: *epoch,
                     transaction_of: it.transaction_of,

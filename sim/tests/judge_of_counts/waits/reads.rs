@@ -2,6 +2,7 @@
 //!
 //! Nothing is kept up to date here. Each question is answered by a search of the journal, and a moment is an index into it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -47,7 +48,11 @@ impl<'a> Reader<'a> {
     }
 
     pub fn outages(&self) -> Vec<Outage> {
-        self.lives().iter().flat_map(|life| self.outages_in(life)).collect()
+        self.lives()
+            .iter()
+            .flat_map(|life| self.outages_in(life))
+            .filter(|outage| outage.messages > 0)
+            .collect()
     }
 
     fn outages_in(&self, life: &Range<usize>) -> Vec<Outage> {
@@ -117,12 +122,7 @@ impl<'a> Reader<'a> {
         }
 
         let deadline = self.time(self.lives()[0].start) + FIRST_REBALANCES;
-        let is_settled = |moment: &usize| match self.entries.get(*moment).map(|entry| &entry.fact) {
-            Some(Fact::Process(change)) if change.ends_client() || matches!(change, ProcEvent::Paused) => {
-                true
-            }
-            _ => self.time(*moment) >= deadline,
-        };
+        let is_settled = |moment: &usize| self.disturbs(*moment) || self.time(*moment) >= deadline;
         (0..=self.entries.len()).find(is_settled).unwrap_or(usize::MAX)
     }
 
@@ -138,27 +138,31 @@ impl<'a> Reader<'a> {
         }
 
         let ended = (appended..life.end).find(|moment| self.ends_wait(*moment, message)).unwrap_or(life.end);
-        let first_position = life.clone().find_map(|moment| match self.event(moment)? {
-            ClientEvent::PositionReset { partition: reset, to, .. } if reset == partition => Some(*to),
-            _ => None,
-        });
-        let is_unwanted = appended < life.start && first_position.is_some_and(|it| message.offset < it);
         let is_unassigned = ended < settled && self.owner(partition, ended).is_none();
-        if ended < life.start || is_unwanted || is_unassigned {
+        if ended < life.start || is_unassigned {
             return None;
         }
 
+        // The time without an owner does not count, until the first rebalances are over or a step interrupts them.
         let began = appended.max(life.start);
-        let assigned = (began..ended.min(settled)).rfind(|moment| self.assigns(*moment, partition));
-        Some(Wait { message, began: assigned.unwrap_or(began), ended })
+        let restarts = |moment: &usize| match moment.cmp(&settled) {
+            Ordering::Less => self.assigns(*moment, partition),
+            Ordering::Equal => self.disturbs(*moment) && self.owner(partition, *moment).is_none(),
+            Ordering::Greater => false,
+        };
+        Some(Wait { message, began: (began..=ended).rfind(restarts).unwrap_or(began), ended })
     }
 
     /// Returns true if the reader gets a message at this moment, or can no longer get it.
     fn ends_wait(&self, moment: usize, message: &Appended) -> bool {
         match &self.entries[moment].fact {
             Fact::Client(ClientEvent::Polled(poll)) => {
+                // A deposed leader may have other records at the same offsets.
+                let mut later = poll.by_epoch().filter(|(epoch, _)| {
+                    epoch.topic_id == message.topic_id && epoch.leader_epoch >= message.epoch
+                });
                 poll.partition == message.partition
-                    && poll.records.iter().any(|it| it.offset >= message.offset)
+                    && later.any(|(_, records)| records.iter().any(|it| it.offset >= message.offset))
             }
             Fact::Client(ClientEvent::PositionReset { partition, to, .. }) => {
                 *partition == message.partition && *to > message.offset
@@ -223,17 +227,27 @@ impl<'a> Reader<'a> {
     }
 
     fn assigns(&self, moment: usize, partition: &TopicPartition) -> bool {
-        match &self.entries[moment].fact {
-            Fact::Client(ClientEvent::PartitionsAssigned { partitions, .. }) => {
-                partitions.contains(partition)
+        match self.event(moment) {
+            Some(ClientEvent::PartitionsAssigned { partitions, .. }) => partitions.contains(partition),
+            _ => {
+                matches!(self.change(moment), Some(ProcEvent::Started { .. }))
+                    && self.consumer["group"].is_null()
             }
-            Fact::Process(ProcEvent::Started { .. }) => self.consumer["group"].is_null(),
-            _ => false,
         }
     }
 
+    fn disturbs(&self, moment: usize) -> bool {
+        self.ends_process(moment)
+            || matches!(self.change(moment), Some(ProcEvent::Paused | ProcEvent::AskedToStop))
+    }
+
     fn ends_process(&self, moment: usize) -> bool {
-        matches!(&self.entries[moment].fact, Fact::Process(change) if change.ends_client())
+        self.change(moment).is_some_and(ProcEvent::ends_client)
+    }
+
+    fn change(&self, moment: usize) -> Option<&ProcEvent> {
+        let Fact::Process(change) = &self.entries.get(moment)?.fact else { return None };
+        Some(change)
     }
 
     fn time(&self, moment: usize) -> SimTime {

@@ -133,10 +133,12 @@ impl Sends {
         assert!(scheduled <= at, "message {number} is ahead of the rate");
         self.made_by_process += 1;
 
+        // After a pause, the message that has blocked may itself be behind the schedule.
+        let previous_due = self.messages.range(..number).next_back().map_or(SimTime::ZERO, |(_, it)| it.due);
         let message = self.messages.entry(number).or_default();
         message.process_start = self.process_start;
         message.was_held_back = !self.is_waking && at - scheduled > BUSY_TIME;
-        message.due = if message.was_held_back { scheduled } else { at };
+        message.due = if message.was_held_back { scheduled.max(previous_due) } else { at };
     }
 
     fn pending(&mut self, number: u64) -> &mut Message {
