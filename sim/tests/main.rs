@@ -42,6 +42,7 @@ mod proofs;
 mod quotas;
 mod recovery;
 mod releases;
+mod remedies;
 mod remove_member;
 mod resources;
 mod restart;

@@ -201,6 +201,57 @@ fn experiments_overrule_a_chain_that_blames_the_wrong_step() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn the_loss_of_other_messages_is_not_the_same_loss() {
+    let leads = |id: i32| json!({ "expect": { "partition": "orders-0", "leader": id }, "within": "6m" });
+    let report = investigated(json!({
+        "cluster": { "config": { "unclean.leader.election.enable": true } },
+        "clients": { "shop": { "producer": { "count": 0 } } },
+        "steps": [
+            { "send": ["a0"] }, { "wait": "1s" }, { "stop": 2 }, { "send": ["b0", "b1", "b2"] }, { "wait": "1s" },
+            { "kill": 1 }, { "wait": "12s" }, { "start": 2 }, leads(2), { "send": ["c0", "c1"] }, { "wait": "5s" },
+            { "kill": 2 }, { "wait": "12s" }, { "start": 1 }, leads(1), { "start": 2 }, { "wait": "15s" },
+        ],
+    }));
+
+    // The second kill brings b0 to b2 back, at the cost of c0 and c1.
+    let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
+    let text = sentence(&loss.proof);
+    assert_eq!(loss.count, 2);
+    assert!(text.starts_with("Proved with this seed: it does not happen without step 11 "), "{text}");
+    assert!(text.contains("it happens to 3 other messages instead"), "{text}");
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_pause_that_only_renumbers_the_messages_is_no_cause_of_a_duplicate() {
+    let config = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
+    let report =
+        investigated(json!({ "clients": { "shop": { "producer": { "config": config } } }, "steps": [
+        { "wait": "1100ms" }, { "pause": "shop" }, { "wait": "4s" }, { "resume": "shop" }, { "wait": "2s" },
+        { "intercept": { "api": "Produce", "do": "drop_response" } }, { "wait": "5s" },
+    ] }));
+    let duplicate = report.violations.iter().find(|finding| finding.name == "duplicate").unwrap();
+    assert_eq!(times(&duplicate.proof), [7.0]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_stop_during_a_backoff_is_not_said_to_cause_or_prolong_it() {
+    let config = json!({ "retry.backoff.ms": 10_000, "retry.backoff.max.ms": 10_000 });
+    let report = investigated(json!({
+        "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": 2 } }],
+        "clients": { "shop": { "producer": { "config": config } } },
+        "steps": [{ "wait": "3s" }, { "stop": 1 }, { "wait": "30s" }],
+    }));
+    assert_eq!(faults(&report.outages[0].proof), [""; 0]);
+
+    let text = reports::terminal::render_with_width(&report, 10_000);
+    assert!(!text.contains("because of step 1") && !text.contains("prolonged by"), "{text}");
+}
+
+#[test]
 fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
     let mut outcome = run(&scenario);

@@ -1,7 +1,7 @@
 /** The film's file format, described in `docs/film.md`. Only the fields that the page reads are declared. */
 
 import type { FilmDetails } from "./details.ts";
-import type { Outage, Story } from "./story.ts";
+import type { Outage, Story, TriedChange } from "./story.ts";
 
 /** A delta-encoded column: each entry is the difference from the previous value. */
 export type Column = readonly number[];
@@ -156,7 +156,7 @@ export interface FilmViolation {
   readonly explanation: string;
   readonly count: number;
   readonly proof?: { readonly text: string | null };
-  readonly remedy?: { readonly text: string; readonly helps?: boolean } | null;
+  readonly remedy?: TriedChange | null;
 }
 
 /** The part of a film's `results` that the page uses. `docs/output.md` describes it. */

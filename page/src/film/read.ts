@@ -21,6 +21,7 @@ import { type Change, type Micros, type Span, spansOf } from "../run/spans.ts";
 import { decodeColumn, rows } from "./columns.ts";
 import type { Film, FilmFact, FilmViolation } from "./format.ts";
 import { readExecutedSteps } from "./step-times.ts";
+import { describeChange } from "./story.ts";
 
 /** The supported version of the film format. */
 export const VERSION = 1;
@@ -150,7 +151,7 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
     explanation: found.explanation,
     count: found.count,
     proof: found.proof?.text ?? null,
-    remedy: found.remedy?.text ?? null,
+    remedy: found.remedy ? describeChange(found.remedy) : null,
   };
 }
 

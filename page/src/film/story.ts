@@ -99,4 +99,17 @@ export interface Outage {
   /** What it waited for, and then the reason for each. */
   readonly causes: readonly string[];
   readonly remedy: string | null;
+  /** The changes with which the same seed ran again. Older films have only `remedy`. */
+  readonly tried?: readonly TriedChange[] | null;
+}
+
+export interface TriedChange {
+  readonly text: string;
+  readonly risk?: string | null;
+  readonly helps?: boolean;
+}
+
+/** Describes a change without a full stop, with its risk if it is worth making. */
+export function describeChange({ text, risk, helps }: TriedChange): string {
+  return risk && helps !== false ? `${text}. Risk: ${risk}` : text;
 }

@@ -1,6 +1,7 @@
 /** Explains the state at the playhead: the lab's note, the chain of causes, and what clients wait for. */
 
 import type { Outage } from "../film/story.ts";
+import { describeChange } from "../film/story.ts";
 import { ProgramCauses } from "../program/why.tsx";
 import { type Chain, causeChain, noteAt, outagesAt } from "../run/causes.ts";
 import { formatClock } from "../run/format.ts";
@@ -104,8 +105,9 @@ function Causes({ run, chain }: { run: Run; chain: Chain }) {
   );
 }
 
-function OutageCauses({ outage: { summary, causes, remedy }, folded }: { outage: Outage; folded: boolean }) {
-  if (causes.length === 0 && remedy === null) return <p>Outage: {summary}</p>;
+function OutageCauses({ outage: { summary, causes, remedy, tried }, folded }: { outage: Outage; folded: boolean }) {
+  const changes = tried ?? (remedy === null ? [] : [{ text: remedy, helps: true }]);
+  if (causes.length === 0 && changes.length === 0) return <p>Outage: {summary}</p>;
   return (
     <Fold label={`Outage: ${summary}`} folded={folded}>
       {() => (
@@ -115,7 +117,11 @@ function OutageCauses({ outage: { summary, causes, remedy }, folded }: { outage:
               <li key={index}>{cause}</li>
             ))}
           </ul>
-          {remedy !== null && <p>Remedy: {remedy}</p>}
+          {changes.map((change) => (
+            <p key={change.text}>
+              {change.helps ? "Remedy" : "Tried"}: {describeChange(change)}.
+            </p>
+          ))}
         </>
       )}
     </Fold>

@@ -10,7 +10,7 @@ use super::table::Steps;
 pub static OPENING: LazyLock<Regex> = LazyLock::new(|| {
     let openings = "Proved with this seed|With this seed|With the later faults|It also needs|Most of it also needs|\
         Its errors also need|The failure also needs|By chance|Experiments did not|Each of them alone|\
-        Leaving out all of these|It begins only with|Most of it begins only with|Its errors begin only with";
+        In that experiment|Leaving out all of these|It begins only with|Most of it begins only with|Its errors begin only with";
     Regex::new(openings).unwrap()
 });
 static STEP: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"step (\d+) at [\d.]+ s").unwrap());
@@ -41,6 +41,8 @@ pub enum Claim {
     NeedsNoFault { says_it_happens: bool, found: Option<String> },
     /// Without only the steps that the proof leads with, the finding occurs this often.
     Recurs(f64),
+    /// Without the steps that the proof leads with, this many other messages have the finding.
+    HitsOthers(f64),
     /// The proof admits that it may lack a step.
     Incomplete,
 }
@@ -92,6 +94,7 @@ fn claims_of(sentence: &str, previous: &str) -> Option<Vec<Claim>> {
             return Some(vec![Claim::NeedsNoFault { says_it_happens: words.contains("it happens"), found }]);
         }
         "With the later faults" => return Some(vec![Claim::Recurs(figure?)]),
+        "In that experiment" => return Some(vec![Claim::HitsOthers(figure?)]),
         "Experiments did not" => return Some(vec![Claim::Incomplete]),
         "By chance" => return Some(vec![Claim::PreventsByChance(steps)]),
         "Each of them alone" => return Some(steps_in(previous).into_iter().map(Claim::Enough).collect()),

@@ -32,12 +32,13 @@ pub struct Draw {
 impl Draw {
     pub fn new(number: u64) -> Draw {
         let mut plan = Plan::new(number);
-        match number % 6 {
+        match number % 7 {
             0 => plan.voters(),
             1 => plan.losses(),
             2 => plan.too_few_replicas(),
             3 => plan.wipes(),
             4 => plan.unclean_election(),
+            5 => plan.two_unclean_elections(),
             _ => plan.any_fault(),
         }
 
@@ -217,6 +218,23 @@ impl Plan {
         self.fault(5000, json!({ "kill": victim }));
         self.repair(5500, json!({ "start": "broker-2" }));
         self.repair(10_000, json!({ "start": "brokers" }));
+    }
+
+    /// The second election brings back what the first has lost, and loses later messages.
+    fn two_unclean_elections(&mut self) {
+        self.use_two_replicas();
+        self.base["topics"][0]["config"]["unclean.leader.election.enable"] = json!(true);
+        self.base["cluster"]["config"]["unclean.leader.election.interval.ms"] = json!(500);
+        // Messages fail between the two losses, which sets them apart.
+        self.base["clients"]["shop"]["producer"]["config"]["delivery.timeout.ms"] = json!(TIMEOUT_MS + 100);
+
+        let second = self.pick(&[11_000, 12_000]);
+        self.fault(1000, json!({ "kill": "broker-2" }));
+        self.fault(5000, json!({ "kill": "broker-1" }));
+        self.repair(8000, json!({ "start": "broker-2" }));
+        self.fault(second, json!({ "kill": "broker-2" }));
+        self.repair(second + 3000, json!({ "start": "broker-1" }));
+        self.repair(second + 6000, json!({ "start": "brokers" }));
     }
 
     /// Adds a fault that may be harmless, a cause of its own, or a condition of another.

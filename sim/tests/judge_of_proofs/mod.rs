@@ -24,7 +24,7 @@ use table::Table;
 use verdict::Judgement;
 
 /// The number of draws by default, which has one of each family, and in a full sweep.
-const EVERYDAY_DRAWS: u64 = 6;
+const EVERYDAY_DRAWS: u64 = 7;
 const FULL_DRAWS: u64 = 300;
 /// A page so wide that no sentence is wrapped.
 const UNWRAPPED: usize = 10_000;
@@ -43,7 +43,7 @@ fn reports_of(document: &Value, seed: u64) -> (Value, String) {
 
     let styled = reports::terminal::render_with_width(&outcome.report, UNWRAPPED);
     let text = regex::Regex::new("\u{1b}\\[[0-9;]*m").unwrap().replace_all(&styled, "").into_owned();
-    (reports::json::document(&outcome.report), text)
+    (table::report_of(&outcome), text)
 }
 
 fn judge(number: u64) -> Judgement {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Outcome, RunOptions};
 
 use super::generator::{Draw, Purpose};
 
@@ -33,6 +33,8 @@ pub enum Undecided {
     OtherKindOfOutage,
     /// The finding is there with another exemption, and the run has it with several.
     OtherExemption,
+    /// The finding is about the very next or previous message of a steady producer, which may be a matter of timing.
+    AdjacentMessage,
     /// The subset ends at an unmet expectation, before it is known whether the cluster recovers.
     EndsElsewhere,
     /// The subset does not come to rest, so its last checks are never made.
@@ -52,12 +54,14 @@ pub enum Symptom<'a> {
 }
 
 /// What is left of a symptom in a subset.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Left {
     /// False if a finding or a failure is gone, or over half of an outage, or all of its errors.
     pub persists: bool,
     /// The occurrences of a finding, or the seconds of an outage in which its client waits.
     pub amount: f64,
+    /// The occurrences of a finding of the same kind that is only about other messages.
+    pub others: f64,
     pub has_errors: bool,
     /// The reason for the verdict.
     pub why: String,
@@ -73,6 +77,17 @@ pub struct Table {
 pub fn load(document: &Value) -> Scenario {
     let file = scenario::parse("drawn.json".as_ref(), document.to_string());
     file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}\n{document}"))
+}
+
+/// Returns the JSON report, in which each finding also has the `numbers` of its messages, if it is about messages. A draw
+/// has one producer, which no fault hits, so a number is the same message in every subset.
+pub fn report_of(outcome: &Outcome) -> Value {
+    let mut report = reports::json::document(&outcome.report);
+    for (index, finding) in outcome.findings.iter().enumerate() {
+        let messages = finding.messages().unwrap_or_default();
+        report["violations"][index]["numbers"] = messages.iter().map(|(message, _)| message.number).collect();
+    }
+    report
 }
 
 impl Table {
@@ -148,7 +163,7 @@ fn run_without(draw: &Draw, mut deleted: Steps) -> (Value, Steps) {
     loop {
         let scenario = load(&document_without(draw, &deleted));
         let outcome = runner::run(&scenario, &RunOptions::of_seed(draw.seed)).unwrap();
-        let report = reports::json::document(&outcome.report);
+        let report = report_of(&outcome);
 
         let kept: Vec<usize> = (0..draw.steps.len()).filter(|index| !deleted.contains(index)).collect();
         let failed = list(&report["steps"]).iter().position(|step| step["held"] == false);
@@ -189,7 +204,14 @@ fn left_of_finding(finding: &Value, original: &Value, row: &Value) -> Result<Lef
     }
 
     let amount = found.iter().map(|it| number(&it["count"])).sum();
-    Ok(Left { persists: !found.is_empty(), amount, has_errors: false, why: String::new() })
+    let own = list(&finding["numbers"]);
+    let others = found.iter().flat_map(|it| list(&it["numbers"]));
+    let gaps = others.flat_map(|other| own.iter().map(move |it| (number(it) - number(other)).abs() as u64));
+    match gaps.min() {
+        None | Some(0) => Ok(Left { persists: !found.is_empty(), amount, ..Left::default() }),
+        Some(1) => Err(Undecided::AdjacentMessage),
+        Some(_) => Ok(Left { others: amount, ..Left::default() }),
+    }
 }
 
 fn left_of_outage(outage: &Value, row: &Value) -> Result<Left, Undecided> {
@@ -221,7 +243,7 @@ fn left_of_outage(outage: &Value, row: &Value) -> Result<Left, Undecided> {
         (false, false) if NEAR_HALF.contains(&share) => return Err(Undecided::NearHalf),
         (false, false) => share > 0.5,
     };
-    Ok(Left { persists, amount, has_errors, why: String::new() })
+    Ok(Left { persists, amount, has_errors, ..Left::default() })
 }
 
 fn left_of_verdict(original: &Value, row: &Value) -> Result<Left, Undecided> {
@@ -235,5 +257,5 @@ fn left_of_verdict(original: &Value, row: &Value) -> Result<Left, Undecided> {
         // A draw has one expectation. A client without progress has the same verdict, and other words.
         (_, verdict) => verdict == Some("expectation") && why.contains("expected "),
     };
-    Ok(Left { persists, amount: f64::from(u8::from(persists)), has_errors: false, why })
+    Ok(Left { persists, amount: f64::from(u8::from(persists)), why, ..Left::default() })
 }
