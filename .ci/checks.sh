@@ -181,6 +181,7 @@ check mirror 30 "checked python java" "
   tests/interop/mirror --highwater $checked
   tests/interop/mirror --highwater $checked --exactly-once"
 check java-labs 30 "checked python java" "tests/interop/java-labs --highwater $checked"
+check java-waits 30 "checked python java" "tests/interop/java-waits --highwater $checked"
 check mixed 60 "checked apache-kafka" "tests/interop/mixed --highwater $checked --kafka-home $kafka_home"
 check crash 30 "checked python" "
   tests/interop/crash --highwater $checked --seed 1 --rounds 100

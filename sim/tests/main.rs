@@ -23,6 +23,7 @@ mod judge_of_counts;
 mod judge_of_invariants;
 mod judge_of_proofs;
 mod judged_draws;
+mod kafka_times;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;

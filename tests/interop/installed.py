@@ -10,6 +10,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 BUILT = HERE.parents[1] / "target" / "clients"
 HIGHWATER = str(HERE.parents[1] / "target" / "checked" / "highwater")
 PYTHON = BUILT / "venv" / "bin" / "python"
+JVM_OPTIONS = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx128m"]
 
 
 def python() -> None:
@@ -52,3 +53,14 @@ def kafka() -> pathlib.Path:
         )
         shutil.copyfile(pom, fetched)
     return home
+
+
+def java_client(source: pathlib.Path, javac: str, kafka_home: pathlib.Path | None, folder: pathlib.Path) -> str:
+    """Compiles a program with Kafka's Java client into `folder`. Returns the program's class path."""
+    if not shutil.which(javac):
+        sys.exit(f"{javac} was not found: install a JDK, version 17 or later, or set JAVA_HOME")
+
+    libs = (kafka_home or kafka()).resolve() / "libs"
+    jars = ":".join(str(jar) for name in ("kafka-clients", "slf4j-api") for jar in sorted(libs.glob(f"{name}-*.jar")))
+    subprocess.run([javac, "-proc:none", "-cp", jars, "-d", folder, source], check=True, timeout=600)
+    return f"{folder}:{jars}"
