@@ -14,9 +14,16 @@ const RESTART_TIME: &str = "5s";
 const RECOVERY_TIME: &str = "2m";
 /// How long all topics together get to catch up after the last start. One that never does would cost each run minutes.
 const CATCH_UP_MS: usize = 30_000;
-/// The longest time that Kafka's clients wait for a silent host, whatever the cluster does: `request.timeout.ms`, and then
-/// `socket.connection.setup.timeout.ms` with its jitter.
-pub const CLIENT_TIMEOUTS: Duration = Duration(42_000_000_000);
+/// The default of `request.timeout.ms`, in seconds.
+const REQUEST_TIMEOUT_S: u64 = 30;
+/// The default of `socket.connection.setup.timeout.ms` with its greatest jitter, in seconds.
+const SETUP_TIMEOUT_S: u64 = 12;
+/// The longest time that Kafka's Java clients wait for a silent host, whatever the cluster does:
+///
+/// 1. A request waits for almost `request.timeout.ms`, and then a new batch wakes the producer's sender.
+/// 2. The sender sleeps for another `request.timeout.ms` before it notices the timeout.
+/// 3. The request for new metadata waits for a connection to the same host. The sender does not sleep meanwhile.
+pub const CLIENT_TIMEOUTS: Duration = Duration((2 * REQUEST_TIMEOUT_S + SETUP_TIMEOUT_S) * 1_000_000_000);
 
 /// One thing that goes wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]

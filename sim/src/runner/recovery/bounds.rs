@@ -101,6 +101,9 @@ impl<'a> LivenessBounds<'a> {
 
     /// Returns the deadline for a producer's next acknowledgement. Earlier messages may have to time out
     /// first.
+    ///
+    /// A sleeping sender notices a lost request only after up to twice `request.timeout.ms`. The sum covers that,
+    /// because `delivery.timeout.ms` is never less than `request.timeout.ms`.
     pub fn for_producer(&self, client: &Client) -> Duration {
         let settings = ["delivery.timeout.ms", "max.block.ms", "request.timeout.ms", "linger.ms"];
         from_millis(RECOVERY_MS + settings.iter().map(|name| client_setting(client, name)).sum::<u64>())
