@@ -91,9 +91,10 @@ fn final_state_of_a_film_matches_the_report() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
-    let (_, film) = filmed("kill-broker-1", 7);
+    let (report, film) = filmed("kill-broker-1", 7);
     let mut fact = facts(&film, "acknowledged").next().expect("the film has an acknowledgement");
-    assert!(fact["count"].as_u64() > Some(800), "{fact}");
+    let outage = report.outages.iter().find(|outage| outage.group.is_none()).expect("the producer waits");
+    assert_eq!(fact["count"].as_u64(), Some(outage.messages), "{fact}");
     let mut chain = vec![fact["kind"].as_str().unwrap()];
     while let Some(cause) = fact["cause"].as_u64() {
         let next = &film["facts"][cause as usize];

@@ -29,6 +29,7 @@ mod labs;
 mod large_clusters;
 mod ledger;
 mod liveness_exemptions;
+mod message_history;
 mod mirror_checkers;
 mod mirror_maker;
 mod mutants;

@@ -120,7 +120,7 @@ const ASSIGNED: Schema = Schema::Map(&Schema::List(&Schema::Text));
 const LATENCIES: Schema = Schema::Object(&Object {
     id: ObjectId::Latencies,
     name: "latencies",
-    doc: "Latency is the time from sending a message to its acknowledgement. Give at least one \
+    doc: "Latency is the time from when a message is due to its acknowledgement. Give at least one \
           of `p50`, `p99` and `max`. A plain duration is an upper bound. An upper bound also counts \
           the messages that still wait, and have already waited longer than it allows.",
     fields: &[

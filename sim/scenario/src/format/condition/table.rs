@@ -393,7 +393,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "latency",
         FieldType::Latency,
         &[Outcomes, Time],
-        "The time from sending a message to its acknowledgement.",
+        "The time from when a message is due to its acknowledgement.",
     )
     .of(&[Producer, MessageTool]),
     row(
