@@ -194,6 +194,7 @@ impl Observer {
                 self.collect_findings(at);
             }
             (SimEventKind::Client(_), Role::Other, _) => self.collect_findings(at),
+            (_, Role::Client(client), _) => self.follow_stand_in(at, &process.name, client, original),
             _ => {}
         }
     }

@@ -85,7 +85,8 @@ impl Observer {
 
     /// Asserts that each message of a simulated client is in exactly one state.
     pub(crate) fn check_message_states(&self, scenario: &Scenario) {
-        for client in scenario.clients.iter().filter(|client| !matches!(client.kind, ClientKind::Program(_)))
+        for client in
+            scenario.clients.iter().filter(|client| !matches!(client.kind.declared(), ClientKind::Program(_)))
         {
             let Some(stats) = self.stats(&client.name) else { continue };
             let pending: u64 = self.messages_of(&client.name).map(MessageHistory::pending_count).sum();

@@ -45,6 +45,7 @@ mod selection;
 pub mod session_log;
 pub(crate) mod stack_dumps;
 mod stack_traces;
+mod stand_ins;
 pub mod stats;
 mod subscriber;
 mod timeline;
@@ -177,6 +178,7 @@ pub struct Observer {
     pub intercepts: Intercepts,
     pub(crate) faults: faults::Faults,
     pub programs: ProgramHealth,
+    pub(crate) stand_ins: stand_ins::StandIns,
     pub(crate) result_commands: Vec<result_commands::ResultCommand>,
     pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
     /// Present if the scenario has several clusters.
@@ -230,6 +232,7 @@ impl Observer {
             intercepts: Intercepts::default(),
             faults: Default::default(),
             programs: ProgramHealth::new(scenario),
+            stand_ins: stand_ins::StandIns::new(scenario),
             result_commands: Vec::new(),
             verdicts: ProgramVerdicts::new(scenario),
             mirrors: mirrors::Mirrors::new(scenario),

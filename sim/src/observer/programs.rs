@@ -133,6 +133,15 @@ fn watch(
         (kind, Role::Client(role)) => {
             let Some(index) = verdicts.indexes.get(process) else { return };
             let effects = verdicts.programs.on_event(*index, process, at, kind);
+            effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
+            for (partition, ack) in effects.acks {
+                checkers.on_acknowledged(event.proc, &partition, ack);
+            }
+
+            // The counts and outages of a stand-in come from its output.
+            if verdicts.scenario.programs().nth(*index).is_some_and(|(client, _)| client.kind.is_stand_in()) {
+                return;
+            }
             clients.update_stats(role, |stats| {
                 stats.sent += effects.sent;
                 stats.processed += effects.processed;
@@ -146,11 +155,7 @@ fn watch(
                     stats.read(at.0, effects.received);
                 }
             });
-            effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
             effects.reads.into_iter().for_each(|read| checkers.on_program_read(read));
-            for (partition, ack) in effects.acks {
-                checkers.on_acknowledged(event.proc, &partition, ack);
-            }
 
             match (event.world, kind) {
                 (Some(world), SimEventKind::Proc(change)) => {

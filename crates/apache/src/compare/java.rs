@@ -15,7 +15,7 @@ use super::outcomes::Outcomes;
 use crate::release::JavaClient;
 
 /// These need events from the inside of a client.
-const CHECKERS_OF_CLIENTS: [Checker; 7] = [
+const CHECKERS_OF_CLIENTS: [Checker; 8] = [
     Checker::ConsistentRead,
     Checker::NonmonotonicSend,
     Checker::PollSkip,
@@ -23,6 +23,7 @@ const CHECKERS_OF_CLIENTS: [Checker; 7] = [
     Checker::IntPollSkip,
     Checker::IntNonmonotonicPoll,
     Checker::SingleOwnerPerGeneration,
+    Checker::CommittedOffsetMonotonic,
 ];
 
 /// The reason why a scenario cannot run with the Java client.
@@ -205,9 +206,7 @@ impl Outcomes {
             "with the Java client: a producer's last error, and whether a failed message is indefinite",
         );
         self.leave_out("with the Java client: outages of the kinds reset, uncommitted and crashed");
-        self.leave_out(
-            "with the Java client: the checkers of polls, of the order of sends, and of a group's owners",
-        );
+        self.leave_out("with the Java client: the checkers of polls, of the order of sends, and of groups");
 
         let names = replaced_names(scenario);
         for (_, client) in report.clients.iter_mut().filter(|(name, it)| names.contains(name) && it.sent > 0)

@@ -546,7 +546,7 @@ impl Groups {
 
 /// Returns the consumer group of a client.
 fn group_of(client: &Client) -> Option<&str> {
-    match &client.kind {
+    match client.kind.declared() {
         ClientKind::Consumer { group, .. } => group.as_deref(),
         ClientKind::Transactional { group, .. } => Some(group),
         _ => None,

@@ -47,8 +47,12 @@ impl SimView<'_> {
     /// Returns the position of a consumer process in a partition, or 0 if it has none yet.
     pub fn position(&self, process: &str, topic: &str, partition: i32) -> i64 {
         let client = self.world.proc(process).and_then(|proc| self.world.client(proc));
-        let Some(client::Process::Consumer(consumer)) = client else { return 0 };
-        consumer.consumer().position(&client::TopicPartition::new(topic, partition)).unwrap_or(0)
+        let partition = client::TopicPartition::new(topic, partition);
+        let position = match client {
+            Some(client::Process::Consumer(consumer)) => consumer.consumer().position(&partition),
+            _ => self.runner.observer.stand_ins.position(process, &partition),
+        };
+        position.unwrap_or(0)
     }
 
     /// Returns whether a partition has an open transaction, or `None` if it has no running leader.

@@ -29,7 +29,8 @@ impl Readers {
 
     /// Adds a process that has just started, if the scenario declares it as a consumer.
     pub(super) fn add_client(&mut self, diagnosis: &Diagnosis<'_>, proc: ProcId, at: SimTime) {
-        let (topics, group, partitions) = match diagnosis.client_of(proc).map(|client| &client.kind) {
+        let (topics, group, partitions) = match diagnosis.client_of(proc).map(|client| client.kind.declared())
+        {
             Some(ClientKind::Consumer { topics, group, partitions, .. }) => {
                 (&topics[..], group.as_deref(), &partitions[..])
             }
