@@ -30,8 +30,7 @@ pub(super) struct ProgramProcesses(BTreeMap<ProcId, ProgramProcess>);
 struct ProgramProcess {
     name: Arc<str>,
     cluster: ClusterId,
-    /// `None` for a stand-in, which reports its messages itself.
-    sends: Option<Sends>,
+    sends: Sends,
     fetches: Fetches,
 }
 
@@ -45,22 +44,18 @@ impl Outages {
         event: &ProcEvent,
     ) {
         let name = world.name(proc);
-        let program = self.programs.0.entry(proc).or_insert_with(|| {
-            let mut stand_ins = scenario.clients.iter().filter(|client| client.kind.is_stand_in());
-            let is_stand_in = stand_ins.any(|client| client.processes().iter().any(|it| **it == **name));
-            ProgramProcess {
-                name: name.clone(),
-                cluster: scenario.cluster.id,
-                sends: (!is_stand_in).then(|| Sends::new(proc)),
-                fetches: Fetches::new(proc, name.clone(), scenario),
-            }
+        let program = self.programs.0.entry(proc).or_insert_with(|| ProgramProcess {
+            name: name.clone(),
+            cluster: scenario.cluster.id,
+            sends: Sends::new(proc),
+            fetches: Fetches::new(proc, name.clone(), scenario),
         });
 
         if event.ends_client() {
             program.fetches.on_exit(&mut self.detector.readers, world.now());
         }
-        if let (ProcEvent::Started { .. }, Some(sends)) = (event, &mut program.sends) {
-            sends.on_start(world);
+        if let ProcEvent::Started { .. } = event {
+            program.sends.on_start(world);
         }
     }
 
@@ -71,9 +66,7 @@ impl Outages {
         if let Some(program) = programs.0.get_mut(&proc) {
             for fact in traffic {
                 program.fetches.on_traffic(&mut self.detector.readers, at, fact);
-                if let Some(sends) = &mut program.sends {
-                    sends.on_traffic(self, world, at, fact);
-                }
+                program.sends.on_traffic(self, world, at, fact);
             }
         }
         self.programs = programs;
@@ -92,19 +85,16 @@ impl Outages {
             }
             let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, program.cluster);
             program.fetches.sample(&mut self.detector.readers, &diagnosis);
-            if let Some(sends) = &mut program.sends {
-                sends.sample(&diagnosis, self.may_open());
-                sends.fail_abandoned(self, world.now());
-            }
+            program.sends.sample(&diagnosis, self.may_open());
+            program.sends.fail_abandoned(self, world.now());
         }
         self.programs = programs;
     }
 
     /// Returns true if one of these processes has been seen to write or to read.
     pub fn has_program_traffic(&self, processes: &[String]) -> bool {
-        self.programs_named(processes).any(|program| {
-            program.fetches.has_read() || program.sends.as_ref().is_none_or(Sends::has_written)
-        })
+        self.programs_named(processes)
+            .any(|program| program.fetches.has_read() || program.sends.has_written())
     }
 
     /// Returns the groups of the programs whose process `selects` accepts.
@@ -115,8 +105,7 @@ impl Outages {
 
     /// Returns the longest outage that one of these processes can have had as a producer.
     pub fn longest_unseen_wait(&self, processes: &[String]) -> Option<&UnseenWait> {
-        let waits =
-            self.programs_named(processes).filter_map(|program| program.sends.as_ref()?.unseen.longest());
+        let waits = self.programs_named(processes).filter_map(|program| program.sends.unseen.longest());
         waits.max_by_key(|wait| wait.length())
     }
 

@@ -226,7 +226,7 @@ impl<'a> Evaluator<'a> {
             _ => None,
         };
         let processes = if client.name == name { client.processes() } else { vec![name.to_owned()] };
-        let is_program = matches!(client.kind, ClientKind::Program(_));
+        let is_program = matches!(client.kind.declared(), ClientKind::Program(_));
         if is_program && !self.runner.observer.outages.has_program_traffic(&processes) {
             return self
                 .missing(|| format!("longest outage unknown: {name} has sent no Produce or Fetch request"));
