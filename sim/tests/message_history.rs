@@ -95,7 +95,7 @@ fn a_blocked_send_of_a_transaction_is_an_outage() {
         "cluster": { "brokers": 3, "config": { "auto.create.topics.enable": false } },
         "topics": [{ "name": "orders", "assignment": [[1, 2]] }, { "name": "copies", "assignment": [[1, 2]] }],
         "clients": { "copier": { "transactional": copier } },
-        "steps": [{ "run": "kafka-topics --delete --topic copies" }, { "wait": "15s" }],
+        "steps": [{ "run": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic copies" }, { "wait": "15s" }],
     }));
 
     let copier = &report.clients["copier"];
