@@ -136,7 +136,8 @@ impl Groups {
             .iter()
             .any(|client| matches!(client.kind, ClientKind::Hostile { .. } | ClientKind::Program(_)))
         {
-            groups.check_only(scenario.clients.iter().filter_map(|client| group_of(client).map(Arc::from)));
+            let simulated = scenario.clients.iter().filter(|client| !client.kind.is_stand_in());
+            groups.check_only(simulated.filter_map(|client| group_of(client).map(Arc::from)));
         }
         groups
     }
