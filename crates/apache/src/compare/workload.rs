@@ -24,8 +24,8 @@ struct ProducerLoad {
     startup_seconds: f64,
 }
 
-/// The most virtual time from the start of a JVM to its first message. It takes about half of this.
-const JVM_STARTUP_SECONDS: f64 = 0.2;
+/// The most virtual time from the start of a JVM to its first message. With Java 17 it takes 7 ms.
+const JVM_STARTUP_SECONDS: f64 = 0.05;
 
 impl Workload {
     pub fn of(scenario: &Scenario, report: &RunReport) -> Workload {
