@@ -34,6 +34,23 @@ fn the_response_of_a_stale_leader_starts_another_sleep() {
     assert_eq!(outages_after_cut("2/s", json!(["broker-2", "broker-3", "controller-101"])), [60.0]);
 }
 
+/// The failover makes commits time out, and a consumer then closes its connection to the coordinator. If that caused a
+/// metadata request, the request would be lost at the silent leader, and the consumer would connect there again.
+#[test]
+fn consumers_find_the_new_leader_when_their_fetch_times_out() {
+    let mut clients = json!({ "shop": { "producer": { "topic": "orders", "rate": "10/s" } } });
+    for number in 0..12 {
+        let name = format!("c{number}");
+        clients[&name] = json!({ "consumer": { "topics": ["orders"], "group": name } });
+    }
+    let steps =
+        json!([{ "wait": "22250ms" }, { "cut": { "between": ["broker-1", "rest"] } }, { "wait": "45s" }]);
+
+    let outages = run(json!(1), clients, steps).outages;
+    let seconds: Vec<f64> = outages.iter().map(|outage| outage.seconds().round()).collect();
+    assert_eq!(seconds, [30.0], "only the producer waits");
+}
+
 #[test]
 fn a_new_controller_fences_a_dead_broker_after_one_session_timeout() {
     let steps = json!([

@@ -240,10 +240,19 @@ impl<C> NetworkClient<C> {
 
     /// Fails the requests in flight on a lost connection and requests a metadata update.
     pub(super) fn on_disconnected(&mut self, now: Instant, index: usize, timed_out: bool) {
+        let was_update_due = self.metadata.next_update().is_some_and(|due| due <= now);
+        self.fail_requests(now, index, timed_out);
+        if was_update_due {
+            self.metadata.on_update_failed(now, &mut self.rng);
+        }
+        self.metadata.request_update();
+    }
+
+    /// Fails the requests in flight on a closed connection, and starts its reconnect backoff.
+    pub(super) fn fail_requests(&mut self, now: Instant, index: usize, timed_out: bool) {
         self.wakeup();
         let node = &mut self.nodes[index];
         node.on_disconnected(now, &mut self.rng);
-        let mut metadata_lost = false;
         for InFlight { correlation, key, version, kind, .. } in core::mem::take(&mut node.in_flight) {
             node.last_request = Some(super::EndedRequest { api: key, at: now, is_answered: false });
             match kind {
@@ -258,14 +267,10 @@ impl<C> NetworkClient<C> {
                         outcome,
                     });
                 }
-                RequestKind::Metadata => metadata_lost = true,
+                RequestKind::Metadata => self.metadata.on_update_failed(now, &mut self.rng),
                 RequestKind::Versions => {}
             }
         }
-        if metadata_lost || self.metadata.next_update().is_some_and(|due| due <= now) {
-            self.metadata.on_update_failed(now, &mut self.rng);
-        }
-        self.metadata.request_update();
     }
 
     /// Closes the connections that are idle, or have a timeout that had expired by `expired_by`.

@@ -322,11 +322,14 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Closes the connection to a broker, for example after an invalid response. Its requests in flight
-    /// complete as disconnected.
+    /// Closes the connection to a broker, for example after a coordinator has moved. Its requests in flight
+    /// complete as disconnected. As in Java, this requests no metadata update, unlike the loss of a connection.
     pub fn disconnect(&mut self, now: Instant, id: i32, out: &mut Outputs) {
-        if let Some(index) = self.node_index(id) {
-            self.drop_connection(now, index, false, out);
+        if let Some(index) = self.node_index(id)
+            && let Some(conn) = self.nodes[index].conn.take()
+        {
+            out.items.push(Output::Close { conn });
+            self.fail_requests(now, index, false);
         }
     }
 

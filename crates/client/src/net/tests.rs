@@ -105,9 +105,10 @@ fn request_timeout_closes_the_connection() {
     fake.start(&mut shop);
     fake.run(&mut shop, ms(1000));
     fake.unresponsive.push(1);
-    fake.run(&mut shop, ms(4500));
+    fake.run(&mut shop, ms(4600));
     let at = warnings(&fake, "Disconnecting from node 1 due to request timeout.");
-    assert!(at.len() == 1 && at[0] >= ms(4000) && at[0] <= ms(4200), "{at:?}");
+    // The sixth message, at 1.5 s, is the last one that wakes the sender.
+    assert!(at.len() == 1 && at[0] >= ms(4500) && at[0] <= ms(4520), "{at:?}");
 }
 
 #[test]
