@@ -330,7 +330,7 @@ fn a_consumer_that_is_busy_with_other_partitions_is_not_too_slow() {
         "clients": { "shop": { "producer": { "rate": "20/s", "keys": 20 } }, "reader": { "consumer": reader } },
         "steps": [{ "wait": "2s" }, { "cut": { "between": ["reader", "broker-2"] } }, { "wait": "8s" }], "limit": "11s",
     }));
-    outage(&report, OutageKind::Behind, &["no_response", "cut", "step"], "cut reader");
+    outage(&report, OutageKind::Stalled, &["no_response", "cut", "step"], "cut reader");
 }
 
 #[test]
