@@ -102,6 +102,7 @@ job merge sweeps background
 check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
 check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check sweeps 60 checked ".ci/sweeps $checked"
+check causes 30 "checked python" "tests/judge_of_causes/judge $checked --outages 50"
 
 # nightly: full sizes, with fixed seeds. A failure is a bug.
 
@@ -111,6 +112,7 @@ check more-seeds 60 checked "
   $checked sweep scenarios/labs scenarios/kills --seeds 101..200
   $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
 check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
+check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
 
 job nightly platforms
 minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
