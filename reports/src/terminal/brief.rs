@@ -14,6 +14,8 @@ struct Sections {
     rates: bool,
     /// Without this, the cause of the worst outage is one sentence below the verdict.
     outages: bool,
+    /// The remedy for the worst outage, after that sentence.
+    remedy: bool,
 }
 
 /// Adds everything after the timeline to the opening of a report.
@@ -21,10 +23,11 @@ pub(super) fn render(opening: &Page, report: &RunReport, answer: Option<&Answer>
     choose_sections(opening, report, answer).1
 }
 
-/// A remedy only adds lines, so a page that has no room for the outage without one has none with it either.
+/// A remedy only adds lines, so a page that is full without one has no room for it.
 pub(super) fn outages_shown(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> usize {
-    let (sections, _) = choose_sections(opening, report, answer);
-    if sections.outages { MAX_OUTAGES } else { 0 }
+    let (sections, page) = choose_sections(opening, report, answer);
+    let has_room = page.text.lines().count() + 1 < SCREEN_LINES;
+    if sections.outages || has_room { MAX_OUTAGES } else { 0 }
 }
 
 /// Returns the sections that fit, and the page that has them.
@@ -32,11 +35,14 @@ fn choose_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>) 
     // The notes of a scenario explain the outages that it expects.
     let is_explained =
         report.verdict == Verdict::Pass && report.timeline.iter().any(|entry| entry.tone == Tone::Note);
-    let required = Sections { rates: false, outages: !is_explained };
-    let longer = [Sections { rates: true, outages: true }, Sections { rates: true, ..required }];
+    let required = Sections { rates: false, outages: !is_explained, remedy: false };
+    let longer = [Sections { rates: true, outages: true, ..required }, Sections { rates: true, ..required }];
     let render = |sections| (sections, render_sections(opening, report, answer, sections));
-    let fitting = longer.into_iter().map(render).find(|(_, page)| page.text.lines().count() < SCREEN_LINES);
-    fitting.unwrap_or_else(|| render(required))
+    let fits = |(_, page): &(Sections, Page)| page.text.lines().count() < SCREEN_LINES;
+    let (sections, page) = longer.into_iter().map(render).find(fits).unwrap_or_else(|| render(required));
+
+    let with_remedy = (!sections.outages).then(|| render(Sections { remedy: true, ..sections }));
+    with_remedy.filter(fits).unwrap_or((sections, page))
 }
 
 fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, sections: Sections) -> Page {
@@ -71,6 +77,9 @@ fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, 
         outages::cause_of_worst(&mut page, &report.outages);
     }
     outages::unseen(&mut page, report);
+    if sections.remedy {
+        outages::remedy_of_worst(&mut page, &report.outages);
+    }
     invariants::conclude(&mut page, report, super::Verbosity::Normal);
     proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);

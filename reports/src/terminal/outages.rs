@@ -120,6 +120,15 @@ pub(super) fn cause_of_worst(page: &mut Page, outages: &[OutageReport]) {
     }
 }
 
+/// Writes the first change that has helped against the worst outage.
+pub(super) fn remedy_of_worst(page: &mut Page, outages: &[OutageReport]) {
+    let Some(worst) = outage::grouped(outages).first().map(|group| group[0]) else { return };
+    if let Some(remedy) = worst.remedy() {
+        let text = format!("Tried with this seed: {}.{}", remedy.text, super::found::risk(remedy));
+        wrapped(page, "    ", "    ", &text, GOOD);
+    }
+}
+
 fn conclusion(outages: &[OutageReport]) -> Option<String> {
     let groups = outage::grouped(outages);
     let worst = *groups.first()?.first()?;
