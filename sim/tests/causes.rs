@@ -191,7 +191,7 @@ fn a_power_loss_is_proved_on_the_page_and_no_broker_loses_power_because_of_anoth
 fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage() {
     let (report, story) = run(&lab("min-isr"), 13).unwrap();
     let (outage, chain) = (&report.outages[0], first_chain(&story, "Why do messages fail?"));
-    assert_eq!(outage.causes()[0].kind, "below_min_isr");
+    assert_eq!(outage.causes()[0].kind.name(), "below_min_isr");
     assert_eq!(chain.proof, Some(outage.proof.as_ref().unwrap().sentence()));
     assert_eq!(proved_links(&chain), ["broker-3 killed"]);
 }

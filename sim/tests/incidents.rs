@@ -20,11 +20,11 @@ fn run(name: &str, variant: Option<&str>) -> RunReport {
 /// Checks that `cause`, a kind of cause, is in the main chain of an outage, and in no chain of the repaired variant.
 fn check(name: &str, cause: &str) {
     let incident = run(name, None);
-    let is_explained = |outage: &OutageReport| outage.causes().iter().any(|it| it.kind == cause);
+    let is_explained = |outage: &OutageReport| outage.causes().iter().any(|it| it.kind.name() == cause);
     assert!(incident.outages.iter().any(is_explained), "{}", reports::terminal::render(&incident));
     let repaired = run(name, Some("repaired"));
     let mut phases = repaired.outages.iter().flat_map(|outage| &outage.phases);
-    let remains = phases.any(|phase| phase.causes.iter().any(|it| it.kind == cause));
+    let remains = phases.any(|phase| phase.causes.iter().any(|it| it.kind.name() == cause));
     assert!(!remains, "{}", reports::terminal::render(&repaired));
 }
 

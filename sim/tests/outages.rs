@@ -506,7 +506,7 @@ fn failed_messages_get_the_cause_of_their_own_error() {
     ] }));
     let found = outage(&report, OutageKind::Refused, &["no_key", "step"], "cleanup.policy=compact");
     assert_eq!(found.failed_of_main_phase(), report.clients["shop"].failed);
-    assert_eq!((found.phases[0].causes[0].kind, found.phases[0].refused), ("intercepted", 0));
+    assert_eq!((found.phases[0].causes[0].kind.name(), found.phases[0].refused), ("intercepted", 0));
 }
 
 #[test]

@@ -231,10 +231,21 @@ impl Interval {
     pub(crate) fn add_cause(&mut self, now: SimTime, chain: Chain) {
         let since = if self.current.is_some() { now } else { self.from };
         self.extend_phase(now);
-        let known = self.phases.iter().position(|phase| phase.chain.is_like(&chain));
-        let phase = Phase { from: since, to: now, total: now.since(since), refused: 0, chain };
-        let index = known.unwrap_or_else(|| self.add_phase(phase));
+        let total = Nanos(now.since(since).0 + self.take_enclosed_phases(now, &chain).0);
+        let index = self.add_phase(Phase { from: since, to: now, total, refused: 0, chain });
         self.current = Some((now, index));
+    }
+
+    /// Removes the phases of other faults that came and went while `chain` held the client up anyway. Returns their time.
+    fn take_enclosed_phases(&mut self, now: SimTime, chain: &Chain) -> Nanos {
+        let known =
+            self.phases.iter().find(|it| it.chain.is_like(chain) && chain.has_held_since(&it.chain, now));
+        let Some(last_seen) = known.map(|phase| phase.to) else { return Nanos::ZERO };
+
+        let is_enclosed = |it: &mut Phase| {
+            it.from >= last_seen && it.refused == 0 && it.chain.step_order() != chain.step_order()
+        };
+        Nanos(self.phases.extract_if(.., is_enclosed).map(|phase| phase.total.0).sum())
     }
 
     /// Records causes that were looked up before the outage was known. Each has held from its time on.
@@ -254,6 +265,7 @@ impl Interval {
             known.to = known.to.max(phase.to);
             known.total = Nanos(known.total.0 + phase.total.0);
             known.refused += phase.refused;
+            known.chain.update_timers(&phase.chain);
             return index;
         }
 
@@ -306,8 +318,8 @@ impl Interval {
         if self.main_cause().is_some() {
             self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
         }
-        if ended && matches!(self.kind, OutageKind::Stalled | OutageKind::Behind | OutageKind::Uncommitted) {
-            self.phases.iter_mut().for_each(|phase| phase.chain.end_at(self.to));
+        for phase in &mut self.phases {
+            phase.chain.drop_idle_timers((!ended && phase.to >= self.to).then_some(self.to));
         }
 
         let error = self.error.or(self.main_error().map(ReportedError::Code));

@@ -2,13 +2,14 @@
 
 use reports::outage::is_most;
 use reports::{Cause, CauseKind, Setting};
-use wire::sans_io::Nanos;
+use wire::sans_io::{Instant, Nanos};
 use wire::timer::Timer;
 use world::SimTime;
 
 use super::faults::{Fault, GRAVE};
 
 const MAX_LINKS: usize = 14;
+const STILL_HOLDS: SimTime = SimTime(u64::MAX);
 
 /// The first link is what something waits for, and each further one is the reason for the one before it.
 #[derive(Clone, Debug)]
@@ -16,8 +17,17 @@ pub(crate) struct Chain {
     links: Vec<Cause>,
     /// See [`Fault::harm`]. A condition that still holds is grave.
     harm: Nanos,
+    /// The end of its fault.
+    until: SimTime,
     /// The timers that links wait for, in the order of the links.
-    timers: Vec<Timer>,
+    timers: Vec<SeenTimer>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SeenTimer {
+    timer: Timer,
+    /// The longest time for which it was seen to run. A response or a heartbeat starts a timer anew.
+    longest_run: Nanos,
 }
 
 impl Chain {
@@ -26,11 +36,11 @@ impl Chain {
     }
 
     pub fn of(cause: Cause) -> Chain {
-        Chain { links: vec![cause], harm: GRAVE, timers: Vec::new() }
+        Chain { links: vec![cause], harm: GRAVE, until: STILL_HOLDS, timers: Vec::new() }
     }
 
     pub fn weighed(self, fault: &Fault) -> Chain {
-        Chain { harm: fault.harm(), ..self }
+        Chain { harm: fault.harm(), until: fault.until.unwrap_or(STILL_HOLDS), ..self }
     }
 
     pub fn is_grave(&self) -> bool {
@@ -69,23 +79,59 @@ impl Chain {
     }
 
     /// Records that the last link holds until a timer expires.
-    pub fn until(mut self, timer: Timer) -> Chain {
-        self.timers.push(timer);
+    pub fn timed(mut self, timer: Timer, now: SimTime) -> Chain {
+        self.timers.push(SeenTimer { timer, longest_run: now.mono().since(timer.started) });
         self
     }
 
-    /// Of two things that a client needs, returns the second only if timers show that it comes later.
-    pub fn later(first: Option<Chain>, second: impl FnOnce() -> Option<Chain>) -> Option<Chain> {
-        let Some(first) = first else { return second() };
-        let deadline = |chain: &Chain| chain.timers.first().map(|timer| timer.deadline);
-        let later = deadline(&first).and_then(|_| second()).filter(|it| deadline(it) > deadline(&first));
-        Some(later.unwrap_or(first))
+    /// Takes the timers of a later look at the same causes.
+    pub fn update_timers(&mut self, later: &Chain) {
+        for (own, later) in self.timers.iter_mut().zip(&later.timers) {
+            *own = SeenTimer { longest_run: own.longest_run.max(later.longest_run), ..*later };
+        }
     }
 
-    /// Drops the settings of the timers that were far from expiring when the wait ended. They have not decided it.
-    pub fn end_at(&mut self, end: SimTime) {
+    fn deadline(&self) -> Option<Instant> {
+        self.timers.first().map(|seen| seen.timer.deadline)
+    }
+
+    /// Returns true if its fault is in effect, and lets nothing through.
+    fn blocks(&self) -> bool {
+        !self.is_progress()
+            && self
+                .links
+                .iter()
+                .any(|it| matches!(it.kind, CauseKind::Cut | CauseKind::Down | CauseKind::Paused))
+    }
+
+    /// Returns true if the same causes have held the client up without a break since an `earlier` look at them.
+    pub fn has_held_since(&self, earlier: &Chain, now: SimTime) -> bool {
+        self.blocks()
+            && self.deadline() == earlier.deadline()
+            && self.deadline().is_none_or(|it| now.mono() <= it)
+    }
+
+    /// Of two obstacles, returns the second only if it outlasts the timer of the first: it has a later one, or waits for
+    /// the repair of another fault.
+    pub fn later(first: Option<Chain>, second: impl FnOnce() -> Option<Chain>) -> Option<Chain> {
+        let Some(first) = first else { return second() };
+        let Some(deadline) = first.deadline() else { return Some(first) };
+        let outlasts = |second: &Chain| match second.deadline() {
+            Some(own) => own > deadline,
+            None => second.blocks() && second.step_order() != first.step_order(),
+        };
+        Some(second().filter(outlasts).unwrap_or(first))
+    }
+
+    /// Drops the settings of the timers that never came close to expiring, and so have not decided the wait. If the wait
+    /// still goes on at `open_at`, a timer that runs then may yet do so.
+    pub fn drop_idle_timers(&mut self, open_at: Option<SimTime>) {
         let root = self.links.len() - 1;
-        for timer in self.timers.iter().filter(|it| !is_most(end.mono().since(it.started).0, it.length().0)) {
+        for SeenTimer { timer, longest_run } in &self.timers {
+            let may_expire = open_at.is_some_and(|at| at.mono() < timer.deadline) && *longest_run >= GRAVE;
+            if may_expire || is_most(longest_run.0, timer.length().0) {
+                continue;
+            }
             for link in &mut self.links[..root] {
                 link.setting.take_if(|setting| setting.name == timer.setting.name());
             }
@@ -95,6 +141,7 @@ impl Chain {
     pub fn because(mut self, reason: Chain) -> Chain {
         self.links.extend(reason.links);
         self.harm = reason.harm;
+        self.until = reason.until;
         self.timers.extend(reason.timers);
         self.timers.truncate(MAX_LINKS);
         // Processes that make each other fail in turn would have ever longer chains.
@@ -166,10 +213,12 @@ impl Chain {
         self.links[0].is_like(&other.links[0]) && roots.is_some_and(|(own, other)| own.is_like(other))
     }
 
-    /// Returns the chain whose fault has done the most harm. Where several grave ones are needed, as when all brokers are
-    /// down, the last of them began the outage.
+    /// Returns the chain whose fault has done the most harm, and of equal ones that which has lasted longer. Where
+    /// several are needed, as when all brokers are down, the last of them began the outage.
     pub fn gravest(chains: impl IntoIterator<Item = Chain>) -> Option<Chain> {
-        chains.into_iter().max_by_key(|chain| (chain.is_explained(), chain.harm, chain.step_order()))
+        chains
+            .into_iter()
+            .max_by_key(|chain| (chain.is_explained(), chain.harm, chain.until, chain.step_order()))
     }
 
     pub(crate) fn step_time(&self) -> Option<SimTime> {

@@ -75,7 +75,7 @@ impl Journal {
             _ => Vec::new(),
         };
         for fact in facts {
-            self.entries.push(Entry { at: event.at, process: world.name(proc).to_owned(), fact });
+            self.entries.push(Entry { at: event.at, process: world.name(proc).to_string(), fact });
         }
     }
 

@@ -283,7 +283,8 @@ impl Diagnosis<'_> {
         // A request that times out makes the client ask for metadata.
         let is_asking = connection.is_some_and(|it| it.timeout.is_some()) && waiting.is_some();
         let refresh = || self.next_refresh(client, || former().or_else(|| self.past_fault(client, at)));
-        let reason = ((!is_asking).then(refresh).flatten())
+        let reason = (self.isolated(client))
+            .or_else(|| (!is_asking).then(refresh)?)
             .or(waiting)
             .or_else(former)
             .or_else(|| self.uninformed(client))
@@ -335,8 +336,9 @@ impl Diagnosis<'_> {
         let deposed = self.elections(at).iter().filter(|it| it.at >= client.since).map(|it| it.previous);
         let leaders = deposed.chain([leader]).filter_map(|id| self.node_proc(id));
         let fault_of = |node| {
-            self.disturbed_since(client.proc, node, client.since)
-                .or_else(|| self.not_eligible(self.world.node(node)?.config().node_id))
+            let absence = self.world.node(node).and_then(|it| self.not_eligible(it.config().node_id));
+            let past = self.disturbed_since(client.proc, node, client.since);
+            past.clone().filter(Chain::is_grave).or(absence).or(past)
         };
         // A client that has been asked to stop goes on sending, so that has not held it up.
         let is_closing = self.past(client.proc).end().is_some_and(|end| end.until.is_none());

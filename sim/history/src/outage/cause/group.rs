@@ -195,6 +195,10 @@ impl<'a> Diagnosis<'a> {
         let partition = self.partition_name(&unread.partition);
         let text = format!("group {} keeps {partition} for {name}", self.qualify(group));
         let reason = self.not_running(proc).or_else(|| self.abandoned_member(proc, group))?;
+        // The end of the session matters only if someone can take over then.
+        if unread.members.iter().all(|it| self.not_running(*it).is_some()) {
+            return Some(reason);
+        }
         Some(self.until_removed(&text, group, member)?.about(name).because(reason))
     }
 

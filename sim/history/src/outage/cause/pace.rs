@@ -1,5 +1,6 @@
 //! Why a client that gets its work done does not catch up.
 
+use broker_core::coordinator::GROUP_TOPIC;
 use client::consumer::Consumer;
 use reports::{CauseKind, Setting};
 use scenario::{ClientKind, Commit};
@@ -85,9 +86,15 @@ impl Diagnosis<'_> {
         );
         (is_synchronous && consumer.is_committing() && consumer.has_records()).then(|| {
             let text = format!("{} waits for a commit with each poll", self.name(proc));
-            Chain::new(CauseKind::CommitPace, text)
-                .about(self.name(proc))
-                .setting(self.client_setting(proc, "max.poll.records"))
+            let chain = Chain::new(CauseKind::CommitPace, text).about(self.name(proc));
+            let offsets =
+                consumer.config().group.as_ref().map(|it| self.coordinator_partition(GROUP_TOPIC, it));
+            match offsets.and_then(|at| {
+                self.slow_followers(&at).or_else(|| self.slow_network(proc, self.leader_of(&at)?))
+            }) {
+                Some(reason) => chain.because(reason),
+                None => chain.setting(self.client_setting(proc, "max.poll.records")),
+            }
         })
     }
 }

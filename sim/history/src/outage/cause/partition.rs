@@ -114,10 +114,6 @@ impl<'a> Diagnosis<'a> {
         reason: Chain,
     ) -> Chain {
         let (partition, name) = (self.partition_name(at), self.name(leader));
-        if let Some(quorum) = self.no_quorum() {
-            let text = format!("{partition} gets no new leader, although {}", reason.brief());
-            return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(quorum);
-        }
         if state.replicas.len() == 1 {
             return self.only_replica(at, name).because(reason);
         }
@@ -125,6 +121,10 @@ impl<'a> Diagnosis<'a> {
         if successors.all(|id| self.not_eligible(*id).is_some()) {
             let text = format!("{partition} has no running replica in sync that could replace {name}");
             return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(reason);
+        }
+        if let Some(quorum) = self.no_quorum() {
+            let text = format!("{partition} gets no new leader, although {}", reason.brief());
+            return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(quorum);
         }
 
         let text = format!("{partition} gets a new leader only when the session of {name} has expired");
@@ -160,7 +160,7 @@ impl<'a> Diagnosis<'a> {
                     "{partition} has no leader, and waits for {}",
                     reports::condense::list(ids.iter().map(|id| self.node_name(*id)), " or ")
                 );
-                match ids.len() < replicas.len() {
+                match replicas.iter().any(|id| !ids.contains(id) && self.not_eligible(*id).is_none()) {
                     true => Chain::new(
                         CauseKind::NoLeader,
                         format!("{text}: the other replicas may lack committed records"),

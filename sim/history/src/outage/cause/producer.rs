@@ -128,8 +128,8 @@ impl Diagnosis<'_> {
             Some(BatchWait::Backoff(timer)) => Some(timer),
             None => None,
         };
-        let pause = self.pausing(client.proc, [backoff, client.backoff], || self.past_fault(client, at));
-        Chain::later(pause, || self.misdirected(client, at, target))
+        let pause = || self.pausing(client.proc, [backoff, client.backoff], || self.past_fault(client, at));
+        Chain::later(self.misdirected(client, at, target), pause)
     }
 
     /// Explains a `send` that blocks because the producer does not know the partitions of its topic.

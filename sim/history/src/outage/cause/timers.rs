@@ -11,13 +11,13 @@ use crate::outage::MIN_OUTAGE;
 impl Diagnosis<'_> {
     /// Adds a client's timer to the last link. Jitter and growth keep its length from being the setting's value.
     pub(super) fn client_timer(&self, chain: Chain, client: ProcId, timer: Timer) -> Chain {
-        chain.setting(self.client_setting(client, timer.setting.name())).until(timer)
+        chain.setting(self.client_setting(client, timer.setting.name())).timed(timer, self.now)
     }
 
     /// Adds a node's timer to the last link.
     pub(super) fn node_timer(&self, chain: Chain, timer: Option<Timer>) -> Chain {
         let Some(timer) = timer else { return chain };
-        chain.setting(Setting::new(timer.setting.name(), timer.length().as_millis())).until(timer)
+        chain.setting(Setting::new(timer.setting.name(), timer.length().as_millis())).timed(timer, self.now)
     }
 
     /// Returns the session of a broker whose heartbeats do not reach the active controller.

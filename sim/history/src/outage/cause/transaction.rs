@@ -137,6 +137,8 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| self.held_by_intercept(proc, since))
             .or_else(|| self.throttled(&client))
             .or_else(|| self.no_transaction_coordinator(&client, id))
+            .or_else(|| self.no_group_coordinator(group?))
+            .or_else(|| self.pausing(proc, [client.backoff], || None))
             .or_else(|| self.no_coordinator_for(proc, group?, since))
             .or_else(|| {
                 (call == ProducerCall::InitTransactions)
@@ -145,8 +147,7 @@ impl<'a> Diagnosis<'a> {
             })
             .or_else(|| self.uninformed(&client))
             .or_else(|| self.aborts_everything(proc))
-            .or_else(|| self.transaction_pace(proc))
-            .or_else(|| self.pausing(proc, [client.backoff], || None))?;
+            .or_else(|| self.transaction_pace(proc))?;
         Some(
             Chain::new(CauseKind::TransactionCall, format!("{name} waits in {call}"))
                 .about(name)
