@@ -66,7 +66,7 @@ impl MessageCounter<'_> {
         }
 
         if let Some(builder) = self.recorder.builder() {
-            builder.on_producer_exit(event.proc.0, &outcomes);
+            builder.on_producer_exit(at.0, event.proc.0, &outcomes);
         }
         if let Role::Client(client) = event.process.role {
             self.clients.update_stats(client, |stats| stats.count(at, counts, &[]));

@@ -52,7 +52,7 @@ impl From<FailureOutcome> for Fate {
 pub struct Message {
     /// The time at which the message was passed to its producer.
     pub created: u64,
-    /// The time at which the producer got the result.
+    /// The time at which the producer got the result, or ended without one.
     pub completed: Option<u64>,
     /// The partition, once one was chosen.
     pub partition: Option<u32>,
@@ -122,11 +122,12 @@ impl FilmBuilder {
         }
     }
 
-    /// Records the outcomes of the messages that were pending when their process ended. They never get a response.
-    pub fn on_producer_exit(&mut self, proc: u32, outcomes: &[(u64, FailureOutcome)]) {
+    /// Records the outcomes of the messages that were pending when their process ended.
+    pub fn on_producer_exit(&mut self, now: u64, proc: u32, outcomes: &[(u64, FailureOutcome)]) {
         let Some(messages) = self.messages.0.get_mut(&proc) else { return };
         for (number, outcome) in outcomes {
             if let Some(message) = messages.get_mut(*number as usize) {
+                message.completed = Some(now);
                 message.fate = Fate::from(*outcome);
             }
         }
