@@ -102,6 +102,7 @@ struct Leader {
     node: ProcId,
     epoch: i32,
     log_start: i64,
+    log_end: i64,
     log: Vec<RecordId>,
 }
 
@@ -276,6 +277,13 @@ impl Logs {
         record.left_at.into_iter().chain(self.deleted_topics.get(&record.topic_id).copied()).min()
     }
 
+    /// Returns the end of the log that a partition's latest record was written to.
+    pub fn log_end(&self, partition: &TopicPartition) -> Option<i64> {
+        let record =
+            self.records.iter().rfind(|it| it.partition == *partition && !self.is_topic_deleted(it))?;
+        Some(self.leaders.get(&record.partition_id())?.log_end)
+    }
+
     pub fn is_topic_deleted(&self, record: &Stored) -> bool {
         self.deleted_topics.contains_key(&record.topic_id)
     }
@@ -346,7 +354,7 @@ impl Logs {
         if let Some(epoch) = log.leads_in.filter(|epoch| *epoch >= highest_epoch) {
             self.adopt(
                 partition_id,
-                Leader { node, epoch, log_start: log.start, log: replica.log.clone() },
+                Leader { node, epoch, log_start: log.start, log_end: log.end, log: replica.log.clone() },
                 &replica.removed,
             );
         } else if self.leaders.get(&partition_id).is_some_and(|leader| leader.node == node) {

@@ -61,6 +61,12 @@ impl Journal {
     /// Records an event that `logs` has already seen.
     pub fn on_event(&mut self, world: &World, logs: &Logs, proc: ProcId, event: &SimEvent) {
         let facts = match &event.kind {
+            // A position beyond the log skips nothing, because the leader refuses it.
+            SimEventKind::Client(ClientEvent::PositionReset { partition, to, .. })
+                if Some(*to) > logs.log_end(partition) =>
+            {
+                Vec::new()
+            }
             SimEventKind::Client(event) => vec![Fact::Client(event.clone())],
             SimEventKind::Node(event) => facts_of_node(logs, event),
             SimEventKind::Proc(change) => {
