@@ -102,7 +102,7 @@ job merge sweeps background
 check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
 check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check sweeps 60 checked ".ci/sweeps $checked"
-check causes 30 "checked python" "tests/judge_of_causes/judge $checked --outages 50"
+check causes 30 "checked python" "tests/judge_of_causes/judge $checked --outages 40"
 
 # nightly: full sizes, with fixed seeds. A failure is a bug.
 

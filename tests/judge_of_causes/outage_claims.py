@@ -25,7 +25,7 @@ def judge_wait(experiments: Experiments, wait: Wait) -> Iterator[Judgement]:
     for cause in wait.causes:
         trial = Trial(experiments, wait)
         if cause.get("setting"):
-            name, _, value = cause["setting"].partition("=")
+            name, value = setting_changes.named_setting(cause)
             ruling = trial.judge_setting(name, value)
             yield Judgement("setting", f"{cause['kind']}, {name}", ruling, trial.evidence)
         if cause.get("step"):
@@ -155,4 +155,7 @@ def distance(first: Extent, second: Extent) -> float:
 
 
 def seconds_blamed_on(setting: str, outage: Json, result: RunResult) -> float:
-    return sum(wait.seconds for other in counterparts(outage, result) for wait in waits_of(other) if wait.names(setting))
+    def names_setting(wait: Wait) -> bool:
+        return any(setting_changes.named_setting(cause)[0] == setting for cause in wait.causes if cause.get("setting"))
+
+    return sum(wait.seconds for other in counterparts(outage, result) for wait in waits_of(other) if names_setting(wait))

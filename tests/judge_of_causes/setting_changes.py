@@ -37,6 +37,14 @@ LIMITS = {
 }
 
 
+def named_setting(cause: Json) -> tuple[str, str]:
+    """Returns the name under which a scenario can change the setting of a cause, and its value."""
+    name, _, value = cause["setting"].partition("=")
+    if name == "min.insync.replicas" and "__transaction_state" in cause["text"]:
+        return "transaction.state.log.min.isr", value
+    return name, value
+
+
 def other_values(name: str, value: str, wait: Wait) -> list[str]:
     if not value.isdigit():
         return OTHER_WORDS.get(value, [])

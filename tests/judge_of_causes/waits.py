@@ -32,9 +32,6 @@ class Wait:
     def step(self) -> int | None:
         return next((cause["step"]["index"] for cause in reversed(self.causes) if cause.get("step")), None)
 
-    def names(self, setting: str) -> bool:
-        return any((cause.get("setting") or "").startswith(f"{setting}=") for cause in self.causes)
-
     def describe(self) -> list[str]:
         chain = " <- ".join(cause["text"] for cause in self.causes)
         return [self.outage["summary"], f"{'main' if self.is_main else 'other'} part, {self.seconds:.1f} s: {chain}"]
