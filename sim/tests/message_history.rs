@@ -22,7 +22,7 @@ fn only_outage(report: &RunReport) -> &OutageReport {
 fn the_messages_of_a_killed_producer_are_indefinite_only_if_a_broker_may_have_them() {
     for (fault, failed, indefinite) in [("kill", 3, 0), ("pause", 0, 3)] {
         let report = run(json!({
-            "clients": { "shop": { "producer": { "count": 0 } } },
+            "clients": { "shop": { "producer": { "count": 0, "rate": "10/s" } } },
             "steps": [
                 { "send": ["a", "b"] }, { "wait": "1s" }, { fault: 1 }, { "wait": "1s" },
                 { "send": ["c", "d", "e"] }, { "wait": "2s" }, { "kill": "shop" },
@@ -95,7 +95,7 @@ fn a_blocked_send_of_a_transaction_is_an_outage() {
         "cluster": { "brokers": 3, "config": { "auto.create.topics.enable": false } },
         "topics": [{ "name": "orders", "assignment": [[1, 2]] }, { "name": "copies", "assignment": [[1, 2]] }],
         "clients": { "copier": { "transactional": copier } },
-        "steps": [{ "run": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic copies" }, { "wait": "15s" }],
+        "steps": [{ "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic copies" }, { "wait": "15s" }],
     }));
 
     let copier = &report.clients["copier"];

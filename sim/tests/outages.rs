@@ -120,7 +120,8 @@ fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() 
     let found = outage(&report, OutageKind::Stalled, &["leader_session", "down", "step"], "kill broker-1");
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");
-    assert!((found.messages as f64 - 5.0 * slowest).abs() <= 2.0 && found.failed == 0, "{found:?}");
+    // The messages of the last second are not late.
+    assert!((found.messages as f64 - 5.0 * (slowest - 1.0)).abs() <= 1.0 && found.failed == 0, "{found:?}");
     assert!(found.tried[1].text.starts_with("with stop instead of kill in step 1"), "{found:?}");
     assert_eq!(reports::json::document(&report)["outages"][0]["causes"][2]["step"]["index"], 1);
 }
