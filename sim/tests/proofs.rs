@@ -204,18 +204,23 @@ fn experiments_overrule_a_chain_that_blames_the_wrong_step() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_loss_of_other_messages_is_not_the_same_loss() {
     let leads = |id: i32| json!({ "expect": { "partition": "orders-0", "leader": id }, "within": "6m" });
-    let report = investigated(json!({
-        "cluster": { "config": { "unclean.leader.election.enable": true } },
-        "clients": { "shop": { "producer": { "count": 0 } } },
+    let document = json!({
+        "cluster": { "brokers": 2, "config": { "unclean.leader.election.enable": true } },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "clients": { "shop": { "producer": { "topic": "orders", "count": 0 } } },
         "steps": [
             { "send": ["a0"] }, { "wait": "1s" }, { "stop": 2 }, { "send": ["b0", "b1", "b2"] }, { "wait": "1s" },
             { "kill": 1 }, { "wait": "12s" }, { "start": 2 }, leads(2), { "send": ["c0", "c1"] }, { "wait": "5s" },
             { "kill": 2 }, { "wait": "12s" }, { "start": 1 }, leads(1), { "start": 2 }, { "wait": "15s" },
         ],
-    }));
+    });
+    let file = scenario::parse("t.json".as_ref(), document.to_string());
+    let scenario = file.and_then(|file| file.variant(None)).unwrap();
+    let mut outcome = run(&scenario);
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
 
     // The second kill brings b0 to b2 back, at the cost of c0 and c1.
-    let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
+    let loss = outcome.report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
     let text = sentence(&loss.proof);
     assert_eq!(loss.count, 2);
     assert!(text.starts_with("Proved with this seed: it does not happen without step 11 "), "{text}");
