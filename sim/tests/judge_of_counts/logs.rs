@@ -12,7 +12,7 @@ use client::TopicEpoch;
 use codecs::StdCodecs;
 use wire::batch::{Batches, ControlRecord};
 use wire::{Rope, TopicPartition, Uuid};
-use world::{NodeView, ProcId, SimTime, World};
+use world::{NodeView, ProcId, ProcState, SimTime, World};
 
 /// An index into [`Logs::records`].
 pub type RecordId = usize;
@@ -233,7 +233,7 @@ impl Logs {
             // A broker can go on with its own copy of the metadata, after the controllers have lost theirs.
             let controllers = world.procs().filter(|proc| world.name(*proc).contains("controller"));
             let is_known = controllers.filter_map(|proc| world.node_view(proc)).any(has_topic);
-            if leads && has_topic(view) && is_known {
+            if leads && has_topic(view) && is_known && world.state(leader.node) != ProcState::Paused {
                 self.led.insert(record.partition_id());
             }
         }

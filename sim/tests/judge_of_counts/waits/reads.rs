@@ -22,6 +22,7 @@ const BEHIND: Nanos = Nanos::from_secs(5);
 /// The time in which the rebalances of a new group are no outage.
 const FIRST_REBALANCES: Nanos = Nanos::from_secs(12);
 
+#[derive(Clone, Copy)]
 struct Wait<'a> {
     message: &'a Appended,
     began: usize,
@@ -48,18 +49,21 @@ impl<'a> Reader<'a> {
     }
 
     pub fn outages(&self) -> Vec<Outage> {
-        self.lives()
-            .iter()
-            .flat_map(|life| self.outages_in(life))
-            .filter(|outage| outage.messages > 0)
-            .collect()
+        let settled = self.end_of_first_rebalances();
+        let outages = self.lives().into_iter().flat_map(|life| {
+            let waits = self.late_waits(&life, settled).into_iter().map(|(_, outage)| outage);
+            union(waits.collect())
+        });
+        outages.filter(|outage| outage.messages > 0).collect()
     }
 
-    fn outages_in(&self, life: &Range<usize>) -> Vec<Outage> {
-        let settled = self.end_of_first_rebalances();
-        let waits: Vec<Wait<'_>> =
+    /// Returns the wait of each late message in one life of the reader, and what it adds to an outage.
+    fn late_waits(&self, life: &Range<usize>, settled: usize) -> Vec<(Wait<'a>, Outage)> {
+        let waits: Vec<Wait<'a>> =
             (0..life.end).filter_map(|moment| self.wait_of(moment, life, settled)).collect();
-        let stalls: Vec<&Wait<'_>> = waits.iter().filter(|wait| self.ends_stall(wait, &waits)).collect();
+        let mut ends = BTreeSet::new();
+        let oldest = waits.iter().filter(|wait| ends.insert((wait.ended, wait.message.partition.partition)));
+        let stalls: Vec<&Wait<'_>> = oldest.filter(|wait| self.ends_stall(wait, &waits)).collect();
 
         let mut late = Vec::new();
         for wait in &waits {
@@ -76,9 +80,9 @@ impl<'a> Reader<'a> {
             // A consumer that is behind has caught up only when it has processed the message's poll.
             let poll = self.poll(wait.ended);
             let processed =
-                poll.filter(|_| !is_stalled).map(|poll| processing(poll).end.min(self.time(life.end)));
+                poll.filter(|_| !is_stalled).map(|poll| processed_at(poll).min(self.time(life.end)));
             let is_counted = poll.is_none_or(|poll| poll.records.iter().any(|it| it.offset == *offset));
-            late.push(Outage {
+            let outage = Outage {
                 from,
                 to: processed.unwrap_or(until),
                 late_at: from + LATE,
@@ -87,9 +91,10 @@ impl<'a> Reader<'a> {
                 behind: u64::from(is_counted && !is_stalled),
                 partitions: BTreeSet::from([partition.partition]),
                 ..Outage::default()
-            });
+            };
+            late.push((*wait, outage));
         }
-        union(late)
+        late
     }
 
     /// Returns the periods in which the reader has a process.
@@ -115,15 +120,37 @@ impl<'a> Reader<'a> {
         lives
     }
 
-    /// Returns the first moment at which the group is no longer new, or a step has disturbed it.
+    /// Returns the first moment at which the group is no longer new, or something has disturbed it.
     fn end_of_first_rebalances(&self) -> usize {
         if self.consumer["group"].is_null() {
             return 0;
         }
 
         let deadline = self.time(self.lives()[0].start) + FIRST_REBALANCES;
-        let is_settled = |moment: &usize| self.disturbs(*moment) || self.time(*moment) >= deadline;
+        let is_settled = |moment: &usize| {
+            self.disturbs(*moment) || self.time(*moment) >= deadline || self.hands_over_late_message(*moment)
+        };
         (0..=self.entries.len()).find(is_settled).unwrap_or(usize::MAX)
+    }
+
+    /// Returns true if a partition of a new group leaves its owner at this moment, while one of its messages is late.
+    fn hands_over_late_message(&self, moment: usize) -> bool {
+        let Some(
+            ClientEvent::PartitionsAssigned { partitions, .. }
+            | ClientEvent::PartitionsRevoked { partitions, .. }
+            | ClientEvent::PartitionsLost { partitions, .. },
+        ) = self.event(moment)
+        else {
+            return false;
+        };
+
+        let so_far = Reader { entries: self.entries[..moment].to_vec(), now: self.time(moment), ..*self };
+        so_far.late_waits(&so_far.lives()[0], usize::MAX).iter().any(|(wait, _)| {
+            let partition = &wait.message.partition;
+            wait.ended == moment
+                && partitions.contains(partition)
+                && self.owner(partition, moment) != self.owner(partition, moment + 1)
+        })
     }
 
     /// Returns the wait, in one life of the reader, of the message that was appended at a moment.
@@ -196,18 +223,19 @@ impl<'a> Reader<'a> {
             since = earlier.began;
         }
 
-        let gap = self.time(since.max(last_poll))..self.time(wait.ended);
-        let length = gap.end - gap.start;
-        length >= LATE && length.0 >= LATE.0 + self.busy_time(partition, wait.ended, &gap).0
+        let gap = since.max(last_poll)..wait.ended;
+        self.time(gap.end) - self.time(gap.start) >= LATE
+            && gap.map(|moment| self.idle_time(partition, moment).0).sum::<u64>() >= LATE.0
     }
 
-    /// Returns for how much of a period the process that owns a partition at `moment` was processing messages.
-    fn busy_time(&self, partition: &TopicPartition, moment: usize, period: &Range<SimTime>) -> Nanos {
-        let Some(owner) = self.owner(partition, moment) else { return Nanos::ZERO };
-        let of_owner = (0..moment).rev().filter(|it| self.entries[*it].process == owner);
-        let of_process = of_owner.take_while(|it| !self.ends_process(*it));
-        let busy = of_process.filter_map(|it| self.poll(it)).map(processing);
-        Nanos(busy.map(|it| (it.end.min(period.end) - it.start.max(period.start)).0).sum())
+    /// Returns for how long, between a moment and the next one, no owner of a partition was processing messages.
+    fn idle_time(&self, partition: &TopicPartition, moment: usize) -> Nanos {
+        let busy_until = self.owner(partition, moment + 1).and_then(|owner| {
+            let of_owner = (0..=moment).rev().filter(|it| self.entries[*it].process == owner);
+            let last_poll = of_owner.take_while(|it| !self.ends_process(*it)).find_map(|it| self.poll(it));
+            last_poll.map(processed_at)
+        });
+        self.time(moment + 1) - self.time(moment).max(busy_until.unwrap_or_default())
     }
 
     /// Returns the process that owns a partition just before a moment.
@@ -265,8 +293,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns the period in which the records of a poll are processed.
-fn processing(poll: &Polled) -> Range<SimTime> {
-    let from = SimTime(poll.processing_from.0);
-    from..from + Nanos(poll.per_record.0 * poll.records.len() as u64)
+/// Returns the time at which all records of a poll are processed.
+fn processed_at(poll: &Polled) -> SimTime {
+    SimTime(poll.processing_from.0 + poll.per_record.0 * poll.records.len() as u64)
 }
