@@ -4,8 +4,16 @@ use reports::{CauseKind, OutageKind, RunReport, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
-fn run(changes: Value) -> RunReport {
-    runner::run(&crate::outages::load(changes), &RunOptions::of_seed(1)).unwrap().report
+/// Runs a scenario on two brokers, which have the topics `orders` and `copies`.
+fn run(mut document: Value) -> RunReport {
+    let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 });
+    document["cluster"] = json!({ "brokers": 2, "controllers": 1, "config": config });
+    document["topics"] =
+        json!([{ "name": "orders", "assignment": [[1, 2]] }, { "name": "copies", "assignment": [[1, 2]] }]);
+    document["clients"]["shop"]["producer"]["topic"] = json!("orders");
+
+    let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
+    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
 }
 
 #[test]
@@ -72,7 +80,6 @@ fn records_that_wait_for_a_transaction_to_fill_are_not_late() {
     let copier = json!({ "from": "orders", "to": "copies", "group": "copiers", "transaction_size": 30, "abort_every": 2 });
     let reader = json!({ "partitions": ["copies-0"], "config": { "isolation.level": "read_committed" } });
     let report = run(json!({
-        "topics": [{ "name": "orders", "assignment": [[1, 2]] }, { "name": "copies", "assignment": [[1, 2]] }],
         "clients": { "shop": { "producer": { "rate": "10/s" } }, "copier": { "transactional": copier }, "reader": { "consumer": reader } },
         "steps": [{ "wait": "12s" }, { "expect": { "client": "reader", "received": { "at_least": 60 } } }],
     }));

@@ -275,7 +275,9 @@ fn a_deleted_topic_is_blamed_on_its_own_command() {
     let mut clients = billing(json!({ "topics": ["a"] }));
     clients["shop"] = json!({ "producer": { "topic": "a" } });
     let report = run(json!({ "topics": topics, "clients": clients, "steps": steps, "limit": "16s" }));
-    let found = outage(&report, OutageKind::Stalled, &["no_topic", "step"], "--topic a");
+    let found = outage(&report, OutageKind::Uncommitted, &["no_topic", "step"], "--topic a");
+    let stall = outage(&report, OutageKind::Stalled, &["paused", "step"], "pause billing");
+    assert!(stall.ended && stall.seconds() < 2.1, "deleted messages wait no longer: {stall:?}");
     assert_eq!(found.group.as_deref(), Some("billing"));
 }
 

@@ -226,6 +226,12 @@ impl Checkers {
         if self.incarnations.is_deleted(polled.topic_id()) {
             return;
         }
+        // In a topic that was created again, a consumer can read on at its old position without any reset.
+        if !self.deletions.is_empty()
+            && let Some((group, first)) = self.groups.group_of(client.index).zip(polled.records.first())
+        {
+            self.ledger.book_mut(at).readers.positioned(group, first.offset);
+        }
 
         if !self.unchecked {
             if let Some(last) = polled.records.last() {

@@ -8,7 +8,7 @@ use client::consumer::Consumer;
 use client::{ClientEvent, Polled, Process, TopicPartition};
 use scenario::ClientKind;
 use wire::sans_io::Nanos;
-use world::{ProcId, SimTime, World};
+use world::{ProcId, ProcState, SimTime, World};
 
 use super::cursor::{Delivery, ReadCursor, overlap};
 use super::reader::Reader;
@@ -182,6 +182,14 @@ pub(super) fn follow_owner(world: &World, reader: &mut Reader, cursor: &mut Read
         && let Some(work) = client.record_in_work()
     {
         reader.members[owner].process(SimTime(work.start.0), SimTime(work.end.0));
+    }
+
+    // The position is ahead of the events while a poll waits for its commit, or has a fatal record still to come.
+    let is_between_polls = consumer.is_committing()
+        || reader.members[owner].is_busy(now)
+        || world.state(proc) == ProcState::Paused;
+    if matches!(process, Process::Consumer(_)) && is_between_polls && cursor.position.is_some() {
+        return;
     }
 
     // A consumer seeks silently, and passes over offsets that have no record for it.

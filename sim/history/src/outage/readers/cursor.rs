@@ -163,7 +163,12 @@ impl ReadCursor {
         }
     }
 
-    pub fn set_owner(&mut self, reader: &Reader, at: SimTime, owner: Option<usize>) {
+    pub fn set_owner(&mut self, reader: &mut Reader, at: SimTime, owner: Option<usize>) {
+        // The first rebalances do not excuse a message that was late before.
+        if reader.is_starting(at) && self.is_late_at(reader, at) {
+            reader.starting_until = at;
+        }
+
         let idle_from = self.gap.idle_from + self.processing_in_gap(reader, at);
         self.owner = owner;
         self.last_owner = owner.or(self.last_owner);

@@ -134,10 +134,6 @@ impl Readers {
             return;
         }
 
-        // The first rebalances do not excuse a message that was late before.
-        if cursor.is_late_at(reader, at) {
-            reader.starting_until = reader.starting_until.min(at);
-        }
         let is_wanted = reader.subscribes_to(&partition.topic);
         cursor.set_wanted(reader, at, is_wanted);
         cursor.set_owner(reader, at, None);

@@ -91,6 +91,10 @@ impl Member {
         self.busy_until = self.busy_until.max(until);
     }
 
+    pub fn is_busy(&self, at: SimTime) -> bool {
+        at <= self.busy_until
+    }
+
     pub fn end(&mut self, at: SimTime) {
         self.presence = Presence::Ended(at);
         self.processing = self.processing_time(at);

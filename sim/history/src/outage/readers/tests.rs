@@ -127,6 +127,20 @@ fn only_a_start_that_takes_too_long_is_an_outage() {
 }
 
 #[test]
+fn an_early_takeover_does_not_excuse_a_late_message() {
+    let mut readers = Readers::subscribed();
+    let group = Some("billing".into());
+    let other = Membership { proc: ProcId(1), name: "other", cluster: CLUSTER, cluster_prefix: "", group };
+    let other = readers.join(ms(0), other);
+    readers.assign(other, ms(0), &orders());
+    readers.append(2_000, 0..1);
+
+    readers.assign(MEMBER, ms(7_000), &orders());
+    readers.poll(7_010, 0..1, 0);
+    assert_eq!(readers.found(), [(Stalled, 2_000..7_010, 1, true)]);
+}
+
+#[test]
 fn nothing_waits_while_a_reader_has_no_process() {
     let apart = vec![(Stalled, 9_000..12_000, 1, true), (Stalled, 0..2_000, 1, true)];
     for (start, expected) in [(2_000, vec![(Stalled, 0..12_000, 1, true)]), (9_000, apart)] {
