@@ -89,13 +89,17 @@ fn neither_an_expiry_nor_another_partition_splits_an_outage() {
 
 #[test]
 fn a_blocked_send_of_a_transaction_is_an_outage() {
+    let config = json!({ "max.block.ms": 3_000 });
     let copier =
-        json!({ "from": "orders", "to": "copies", "group": "copiers", "config": { "max.block.ms": 3_000 } });
+        json!({ "from": "orders", "to": "copies", "group": "copiers", "start": "later", "config": config });
     let report = run(json!({
         "cluster": { "brokers": 3, "config": { "auto.create.topics.enable": false } },
         "topics": [{ "name": "orders", "assignment": [[1, 2]] }, { "name": "copies", "assignment": [[1, 2]] }],
         "clients": { "copier": { "transactional": copier } },
-        "steps": [{ "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic copies" }, { "wait": "15s" }],
+        "steps": [
+            { "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic copies" },
+            { "wait": "1s" }, { "start": "copier" }, { "wait": "15s" },
+        ],
     }));
 
     let copier = &report.clients["copier"];
