@@ -20,7 +20,7 @@ def log(event: str, number: int, **details: float) -> None:
 
 
 def log_receipt(value: bytes, offset: int, appended_ms: int) -> None:
-    log("received", int(value), offset=offset, waited=time.time() - appended_ms / 1000)
+    log("received", int(value.removeprefix(b"shop-")), offset=offset, waited=time.time() - appended_ms / 1000)
 
 
 def schedule(args: argparse.Namespace) -> Iterator[tuple[int, float]]:
