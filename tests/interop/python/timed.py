@@ -80,6 +80,7 @@ async def aiokafka_write(args: argparse.Namespace) -> None:
     async with AIOKafkaProducer(bootstrap_servers=args.bootstrap, **config) as producer:
         for number, rest_until in schedule(args):
             outcome = await producer.send(TOPIC, str(number).encode(), partition=number % args.partitions)
+            log("queued", number)
             outcome.add_done_callback(partial(on_outcome, number))
             await asyncio.sleep(rest_until - time.monotonic())
 

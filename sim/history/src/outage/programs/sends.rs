@@ -223,10 +223,14 @@ impl Sends {
         // A first batch that leaves long after its obstacle may just have lingered.
         let follows_obstacle = obstacle.is_some_and(|it| now.since(it.to) <= RECOVERY);
         let linger = timestamps.linger().or(follows_obstacle.then_some(Nanos::ZERO));
-        let linger = linger.filter(|_| is_held && timestamps.are_send_times());
+        let linger = linger.filter(|_| timestamps.are_send_times());
+        // The oldest message has stopped lingering by now. The younger ones have left early.
+        let linger = linger.map(|linger| linger.min(now.since(oldest)));
+        let earliest = if is_held { SimTime::ZERO } else { now };
+
         let tracked = new.iter().zip(times).map(|(message, created)| TrackedMessage {
             identity: message.identity,
-            waits_from: linger.map_or(now, |linger| now.min(created + linger)),
+            waits_from: linger.map_or(now, |linger| earliest.max(created + linger)),
             maybe_appended: false,
         });
         tracked.collect()
@@ -350,7 +354,7 @@ impl Sends {
                 let message = unsent.uncount(outages, self.proc);
                 let wait = LateWait {
                     partition: Some(partition),
-                    from: message.waits_from,
+                    from: message.waits_from.min(unsent.last_seen),
                     to: unsent.last_seen,
                     messages: 0,
                 };
@@ -418,8 +422,9 @@ impl PartitionSends {
 
 impl Obstacle {
     fn add_cause(&mut self, now: SimTime, chain: Chain) {
-        let is_new = self.causes.last().is_none_or(|(_, last)| !last.is_like(&chain));
-        if is_new && self.causes.len() < MAX_CAUSES {
+        if let Some((_, last)) = self.causes.last_mut().filter(|(_, last)| last.is_like(&chain)) {
+            last.update_timers(&chain);
+        } else if self.causes.len() < MAX_CAUSES {
             self.causes.push((now, chain));
         }
     }
