@@ -180,6 +180,8 @@ fn twin_expects_no_violation_except_the_underlying_loss() {
 /// This file waits for its unclean election, and has further steps. With that election turned off, the trial never reaches
 /// them, so it verifies nothing and no remedy may be shown.
 const WITHOUT_REMEDY: &str = "A04";
+/// No tried change prevents the violations of these files. Leaving out a command would, but that is no remedy.
+const CAUSED_BY_COMMAND: [&str; 6] = ["A11", "A16", "A21", "A51", "A54", "A58"];
 
 /// Runs a file with one seed, and lists what is missing from the explanations of its violations.
 fn explanation_gaps(name: &str) -> Vec<String> {
@@ -198,7 +200,7 @@ fn explanation_gaps(name: &str) -> Vec<String> {
             missing.push(format!("{what} has no story: {}", violation.explanation));
         }
         let remedy = explanation.remedy.as_ref().map(|remedy| remedy.helps);
-        let expected = (name != WITHOUT_REMEDY).then_some(Some(true));
+        let expected = (name != WITHOUT_REMEDY && !CAUSED_BY_COMMAND.contains(&name)).then_some(Some(true));
         if remedy != expected {
             missing.push(format!("{what} has the remedy {:?}", explanation.remedy));
         }

@@ -1,6 +1,6 @@
 //! Remedies: the setting that a cause names is tried first, and its result and its risk are reported.
 
-use reports::{OutageReport, RunReport, Setting};
+use reports::{OutageKind, OutageReport, RunReport, Setting};
 use scenario::Scenario;
 use search::RemedyTrials;
 use serde_json::{Value, json};
@@ -28,6 +28,12 @@ fn tried_on(scenario: &Scenario) -> OutageReport {
 
 fn unwrapped(report: &RunReport) -> String {
     reports::terminal::render_with_width(report, 10_000)
+}
+
+fn incident(name: &str) -> Scenario {
+    let path = format!("{}/../scenarios/incidents/{name}.json", env!("CARGO_MANIFEST_DIR"));
+    let file = scenario::parse(path.as_ref(), std::fs::read_to_string(&path).unwrap());
+    file.and_then(|file| file.variant(None)).unwrap()
 }
 
 fn failover(config: Value) -> Scenario {
@@ -134,11 +140,19 @@ fn each_incident_gets_a_remedy_with_its_risk() {
         ("unthrottled-move", "--throttle"),
         ("wrong-cluster-id", "the cluster's own id"),
     ] {
-        let path = format!("{}/../scenarios/incidents/{name}.json", env!("CARGO_MANIFEST_DIR"));
-        let file = scenario::parse(path.as_ref(), std::fs::read_to_string(&path).unwrap());
-        let tried = tried_on(&file.and_then(|file| file.variant(None)).unwrap()).tried;
-
+        let tried = tried_on(&incident(name)).tried;
         let remedy = tried.iter().find(|change| change.text.contains(expected));
         assert!(remedy.is_some_and(|it| it.helps == Some(true) && it.risk.is_some()), "{name}: {tried:?}");
     }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_reset_that_happens_anyway_does_not_count_against_the_remedy_for_a_wait() {
+    let scenario = incident("expired-offsets");
+    let mut report = run(&scenario);
+    RemedyTrials::Few.run(&scenario, &RunOptions::of_seed(1), &mut report, 2).unwrap();
+
+    let wait = report.outages.iter().find(|outage| outage.kind == OutageKind::Stalled).unwrap();
+    assert!(wait.remedy().is_some_and(|it| it.text.contains("rebalance.delay.ms=0")), "{:?}", wait.tried);
 }

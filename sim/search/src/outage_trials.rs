@@ -3,6 +3,7 @@
 //! The settings that its causes name come first, and their results are reported whether or not they help. Of the other
 //! changes, the first that helps is reported.
 
+use reports::plain::counted;
 use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Setting, Verdict};
 use scenario::Scenario;
 use sim::runner::{self, RunError, RunOptions};
@@ -90,8 +91,13 @@ fn refute(outage: &mut OutageReport, setting: &Setting) {
 
 /// Returns the outages of a trial that have taken the place of `outage`.
 fn remains<'a>(outage: &OutageReport, original: &RunReport, trial: &'a RunReport) -> Vec<&'a OutageReport> {
+    let was_there = |kind: OutageKind| {
+        original.outages.iter().any(|it| it.kind == kind && may_be_same(outage, it, original))
+    };
     let is_related = |other: &&OutageReport| match outage.kind {
         OutageKind::Reset => is_event(other),
+        // A crash or a reset counts against the remedy for a wait only if it is new.
+        _ if is_event(other) && !is_event(outage) => !was_there(other.kind),
         // A consumer may be behind for a reason of its own, which a remedy for its stall does not address.
         kind => other.kind != OutageKind::Behind || kind == OutageKind::Behind,
     };
@@ -192,8 +198,11 @@ impl Extent {
         };
 
         if !self.is_gone() && self.failed != before.failed {
-            text +=
-                &format!(", and {} instead of {} messages fail or are skipped", self.failed, before.failed);
+            let messages = counted(
+                self.failed,
+                if self.has_event { "skipped or failed message" } else { "failed message" },
+            );
+            text += &format!(", and {messages} instead of {}", before.failed);
         }
         if self.lost > before.lost {
             text += &format!(", but {} instead of {} acknowledged messages are lost", self.lost, before.lost);

@@ -133,7 +133,8 @@ impl Case<'_> {
         let faults = self.table.steps_for(Purpose::Fault);
         let sets: Vec<&Steps> = claims.all.iter().filter_map(prevented_by).collect();
         let named: Steps = sets.iter().copied().flatten().copied().collect();
-        let aside = if claims.sets_later_faults_aside { self.later_faults(&sets) } else { Steps::new() };
+        let aside =
+            if claims.sets_later_faults_aside { self.later_faults(claims, &sets) } else { Steps::new() };
 
         for claim in &claims.all {
             self.judge_claim(claim, &aside, sets.first().copied());
@@ -177,11 +178,19 @@ impl Case<'_> {
 
     /// The sentence does not say where the later faults begin. Any place after the named steps will do, if the symptom
     /// occurs before it and the named steps prevent that.
-    fn later_faults(&mut self, sets: &[&Steps]) -> Steps {
+    fn later_faults(&mut self, claims: &Claims, sets: &[&Steps]) -> Steps {
         let faults = self.table.steps_for(Purpose::Fault);
         let last = sets.iter().filter_map(|steps| steps.last()).max().copied().unwrap_or_default();
         let mut candidates: Vec<Steps> =
             faults.range(last + 1..).map(|first| faults.range(first..).copied().collect()).collect();
+        for claim in &claims.all {
+            let Claim::HitsOthers(count) = claim else { continue };
+            // The places that agree with the count come first.
+            candidates.sort_by_cached_key(|later| {
+                self.table.left(self.symptom, &(sets[0] | later)).is_ok_and(|left| left.others != *count)
+            });
+        }
+
         let mut persists = |steps: &Steps| self.table.left(self.symptom, steps).ok().map(|it| it.persists);
         let fits = candidates.iter().position(|later| {
             persists(later) != Some(false)
