@@ -42,6 +42,7 @@ struct GroupMember {
     topics: BTreeSet<Arc<str>>,
     owned: BTreeSet<TopicPartition>,
     has_subscribed: bool,
+    is_joining: bool,
     /// If the process exits right after this, its messages go on waiting for its restart.
     left_at: Option<SimTime>,
 }
@@ -85,10 +86,12 @@ impl Fetches {
             Traffic::Joining { group, topics } => {
                 let member = self.member(readers, now, group);
                 member.left_at = None;
+                member.is_joining = true;
                 topics.iter().for_each(|topic| member.subscribe(readers, now, topic));
             }
             Traffic::Assigned { group, partitions } => {
                 let member = self.member(readers, now, group);
+                member.is_joining = false;
                 for partition in
                     std::mem::take(&mut member.owned).iter().filter(|it| !partitions.contains(it))
                 {
@@ -149,7 +152,9 @@ impl Fetches {
 
     fn on_answer(&mut self, readers: &mut Readers, now: SimTime, answer: &FetchAnswer) {
         if let Some(offsets) = &answer.offsets {
-            for member in self.readers_of(&answer.partition) {
+            // In a rebalance, a library may discard what arrives. If it does not, its next Fetch ends the waits.
+            let is_joining = |id: &MemberId| self.groups.values().any(|it| it.id == *id && it.is_joining);
+            for member in self.readers_of(&answer.partition).filter(|id| !is_joining(id)) {
                 readers.receive(member, now, &answer.partition, offsets.clone());
             }
         }
@@ -209,6 +214,7 @@ impl Fetches {
             topics: BTreeSet::new(),
             owned: BTreeSet::new(),
             has_subscribed: false,
+            is_joining: false,
             left_at: None,
         })
     }
