@@ -113,6 +113,7 @@ impl Outages {
         let open_at: Vec<SimTime> = outages.unrecovered_failures().collect();
         outages.interrupted.extend(open_at);
         outages.failed.clear();
+        outages.replaced.clear();
         counts
     }
 

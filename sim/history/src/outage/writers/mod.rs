@@ -60,11 +60,16 @@ pub(super) struct Writer {
     causes: CauseSearch,
 }
 
+/// A topic and a partition. A message that fails before it has a partition counts for its topic, with `None`.
+type Place = (Arc<str>, Option<i32>);
+
 #[derive(Clone, Default)]
 struct WriteOutages {
     waits: MergedWaits,
-    /// A message that fails before it has a partition counts for its topic, which has the partition `None` here.
-    failed: BTreeMap<(Arc<str>, Option<i32>), FailedPartition>,
+    /// The last failure in each place.
+    failed: BTreeMap<Place, FailedPartition>,
+    /// Failures that one in a later outage has replaced in `failed`. An older message can still continue them.
+    replaced: Vec<(Place, FailedPartition)>,
     /// A time in each outage that was open when the process ended. A later acknowledgement shows that they are over.
     interrupted: Vec<SimTime>,
 }
@@ -93,7 +98,10 @@ impl FailedPartition {
 impl WriteOutages {
     /// Returns the time of the failure whose outage a late wait continues, or else `from`, when that wait began.
     fn continued_from(&self, topic: &Arc<str>, partition: Option<i32>, from: SimTime) -> SimTime {
-        let failures = [partition, None].into_iter().filter_map(|it| self.failed.get(&(topic.clone(), it)));
+        let places = [partition, None].map(|it| (topic.clone(), it));
+        let last = places.iter().filter_map(|place| self.failed.get(place));
+        let replaced = self.replaced.iter().filter(|(place, _)| places.contains(place));
+        let failures = last.chain(replaced.map(|(_, failure)| failure));
         failures.filter(|failure| failure.is_out_at(from)).fold(from, |from, failure| from.min(failure.at))
     }
 
@@ -140,7 +148,8 @@ impl WriteOutages {
         let mut from = joined(start(oldest));
 
         // The younger messages matter only if one of them can continue an earlier outage.
-        if self.failed.values().any(|failure| failure.at < from && failure.is_out_at(from)) {
+        let mut failures = self.failed.values().chain(self.replaced.iter().map(|(_, failure)| failure));
+        if failures.any(|failure| failure.at < from && failure.is_out_at(from)) {
             let late = messages.waiting().filter(|message| is_late(messages, message.due, now));
             from = joined(late.map(start).fold(from, SimTime::min));
         }
@@ -215,8 +224,13 @@ impl Writer {
         outage.on_failed_messages(batch, refusal, fate, count);
         self.causes.on_failure(batch, fate, count, outage.from);
 
-        let failure = FailedPartition { at: batch.at, acked: None };
-        self.outages.failed.insert((batch.topic.clone(), batch.partition), failure);
+        let outage_from = outage.from;
+        let place = (batch.topic.clone(), batch.partition);
+        let previous =
+            self.outages.failed.insert(place.clone(), FailedPartition { at: batch.at, acked: None });
+        if let Some(previous) = previous.filter(|it| it.at < outage_from) {
+            self.outages.replaced.push((place, previous));
+        }
     }
 
     /// Extends the outage of the late messages that still wait until now. They are counted when their waits end.
@@ -240,6 +254,7 @@ impl Writer {
         // A program can report a message that was due long ago.
         if !self.causes.is_program {
             outages.failed.retain(|_, failure| failure.is_out_at(oldest_due));
+            outages.replaced.retain(|(_, failure)| failure.is_out_at(oldest_due));
         }
 
         let excess = outages.waits.outages().len().saturating_sub(MAX_KEPT_OUTAGES);
@@ -249,6 +264,7 @@ impl Writer {
                 log.add(outages.finish(outage, subject));
             }
             outages.failed.retain(|_, failure| failure.at >= kept_from);
+            outages.replaced.retain(|(_, failure)| failure.at >= kept_from);
             outages.interrupted.retain(|at| *at >= kept_from);
         }
     }

@@ -77,6 +77,16 @@ fn failures_within_a_second_are_one_outage_despite_acknowledgements() {
 }
 
 #[test]
+fn a_wait_continues_a_failure_although_another_one_follows_before_it_is_late() {
+    let mut shop = Shop::new();
+    shop.failed(0, 1_000, 1_000);
+    shop.acked(0, 1_100, 1_110);
+    shop.send(0, 1_900);
+    shop.failed(0, 2_500, 2_500);
+    assert_eq!(shop.outages(4_000), [(1.0, 4.0, 3, false)]);
+}
+
+#[test]
 fn an_exit_ends_the_waits_and_a_successor_recovers() {
     let mut shop = Shop::new();
     shop.send(0, 1_000);
