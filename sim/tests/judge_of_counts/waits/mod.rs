@@ -164,7 +164,13 @@ impl Judgement {
 
         // After the last step an outage can go on, but none begins.
         let mut outages = client.outages(journal.whole_run());
-        outages.retain(|outage| journal.steps().is_none_or(|steps| outage.late_at <= steps.now));
+        if let Some(steps) = journal.steps() {
+            // The runner's own stop fails a blocked `send` in the very instant in which the steps end.
+            let had_begun = |outage: &Outage| client.outages(steps).iter().any(|it| it.to >= outage.from);
+            outages.retain(|it| {
+                it.late_at < steps.now || it.late_at == steps.now && (*role == "consumer" || had_begun(it))
+            });
+        }
 
         for outage in outages {
             self.count(&format!("{role}.outage.{}", outage.kind()), 1);
