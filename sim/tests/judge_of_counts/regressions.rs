@@ -2,7 +2,7 @@
 
 use rayon::prelude::*;
 
-use super::generator::FIRST_HARSH_DRAW;
+use super::generator::{FIRST_HARSH_DRAW, FIRST_WAITING_DRAW};
 
 fn assert_accepted(numbers: &[u64]) {
     let is_rejected = |number: &u64| !super::judge(*number).errors.is_empty();
@@ -12,6 +12,10 @@ fn assert_accepted(numbers: &[u64]) {
 
 fn harsh(number: u64) -> u64 {
     FIRST_HARSH_DRAW + number
+}
+
+fn waiting(number: u64) -> u64 {
+    FIRST_WAITING_DRAW + number
 }
 
 #[test]
@@ -78,4 +82,10 @@ fn a_mirror_is_counted_right_when_a_source_or_a_copy_is_gone() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_run_that_ends_early_counts_its_duplicates() {
     assert_accepted(&[54_798]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_deposed_leader_may_acknowledge_a_later_message_at_a_lower_offset() {
+    assert_accepted(&[waiting(93)]);
 }

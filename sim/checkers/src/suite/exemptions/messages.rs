@@ -49,7 +49,16 @@ impl<'a> PartitionView<'a> {
         // A drop that removed an earlier record at this offset has not removed this message.
         let was_dropped = self.drops().any(|dropped| dropped.messages.contains(&(offset, older)));
         let gone = || self.record_gone(offset, Some(older));
-        if was_dropped { gone().or_else(overtaken) } else { overtaken().or_else(gone) }
+        let of_older = if was_dropped { gone().or_else(overtaken) } else { overtaken().or_else(gone) };
+
+        // 1. A leader is paused, and its successor acknowledges the older message.
+        // 2. The producer gets stale metadata from the first leader, which has resumed.
+        // 3. That leader acknowledges the newer message at the end of its shorter log, and then drops it.
+        of_older.or_else(|| {
+            let (newer, offset) = records[0].max(records[1]);
+            let mut drops = self.drops().filter(|dropped| !dropped.committed().contains(&offset));
+            drops.find_map(|dropped| self.dropped_message_exemption(dropped, offset, Some(newer)))
+        })
     }
 
     /// Exempts a consumer that received `next` after `last`, and so skipped or repeated `offset`. `client` is the
