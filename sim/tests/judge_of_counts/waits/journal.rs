@@ -13,7 +13,8 @@ pub enum Fact {
     /// The producer is blocked in `send` at the change of its process that follows.
     Blocked,
     Appended(Appended),
-    Aborted {
+    Marker {
+        commit: bool,
         partition: TopicPartition,
         producer_id: i64,
     },
@@ -123,8 +124,8 @@ fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
                 .map(Fact::Appended)
                 .collect()
         }
-        Event::TransactionMarkerAppended { partition, producer_id, commit: false, .. } => {
-            vec![Fact::Aborted { partition: partition.clone(), producer_id: *producer_id }]
+        Event::TransactionMarkerAppended { partition, producer_id, commit, .. } => {
+            vec![Fact::Marker { commit: *commit, partition: partition.clone(), producer_id: *producer_id }]
         }
         Event::BecameLeader { partition, epoch, start_offset, .. } => {
             vec![Fact::NewLeader { partition: partition.clone(), epoch: *epoch, log_end: *start_offset }]

@@ -164,7 +164,9 @@ impl<'a> Reader<'a> {
             return None;
         }
 
-        let ended = (appended..life.end).find(|moment| self.ends_wait(*moment, message)).unwrap_or(life.end);
+        let aborted = self.abort_of(appended, message);
+        let is_end = |moment: &usize| Some(*moment) == aborted || self.ends_wait(*moment, message);
+        let ended = (appended..life.end).find(is_end).unwrap_or(life.end);
         let is_unassigned = ended < settled && self.owner(partition, ended).is_none();
         if ended < life.start || is_unassigned {
             return None;
@@ -178,6 +180,18 @@ impl<'a> Reader<'a> {
             Ordering::Greater => false,
         };
         Some(Wait { message, began: (began..=ended).rfind(restarts).unwrap_or(began), ended })
+    }
+
+    /// Returns the moment at which a message is aborted, if that hides it from the reader.
+    fn abort_of(&self, appended: usize, message: &Appended) -> Option<usize> {
+        let producer = message.transaction_of?;
+        let (moment, commits) = (appended..self.entries.len()).find_map(|moment| {
+            let Fact::Marker { commit, partition, producer_id } = &self.entries[moment].fact else {
+                return None;
+            };
+            (*partition == message.partition && *producer_id == producer).then_some((moment, *commit))
+        })?;
+        (!commits && self.consumer["config"]["isolation.level"] == "read_committed").then_some(moment)
     }
 
     /// Returns true if the reader gets a message at this moment, or can no longer get it.
@@ -196,11 +210,6 @@ impl<'a> Reader<'a> {
             }
             Fact::NewLeader { partition, epoch, log_end } => {
                 *partition == message.partition && *epoch >= message.epoch && *log_end <= message.offset
-            }
-            Fact::Aborted { partition, producer_id } => {
-                *partition == message.partition
-                    && message.transaction_of == Some(*producer_id)
-                    && self.consumer["config"]["isolation.level"] == "read_committed"
             }
             Fact::TopicDeleted(topic) => **topic == *message.partition.topic,
             _ => false,
