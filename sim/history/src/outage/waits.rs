@@ -60,6 +60,14 @@ impl MergedWaits {
         outage
     }
 
+    /// Takes over those of some other outages that follow these and overlap a period, which the caller then covers.
+    pub fn adopt(&mut self, others: &mut MergedWaits, from: SimTime, to: SimTime) {
+        let end = self.outages.last().map(|last| last.to);
+        let is_covered =
+            |other: &mut Interval| Some(other.from) > end && other.to >= from && other.from <= to;
+        self.outages.extend(others.outages.extract_if(.., is_covered));
+    }
+
     pub fn outages(&self) -> &[Interval] {
         &self.outages
     }

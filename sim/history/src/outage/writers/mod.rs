@@ -66,6 +66,8 @@ type Place = (Arc<str>, Option<i32>);
 #[derive(Clone, Default)]
 struct WriteOutages {
     waits: MergedWaits,
+    /// The late waits that would begin an outage after the last step. They count if an earlier outage grows over them.
+    after_steps: MergedWaits,
     /// The last failure in each place.
     failed: BTreeMap<Place, FailedPartition>,
     /// Failures that one in a later outage has replaced in `failed`. An older message can still continue them.
@@ -110,14 +112,23 @@ impl WriteOutages {
         self.waits.outages().last().is_some_and(|last| from <= last.to)
     }
 
-    /// Adds a late wait that ends now, and returns its outage.
-    fn add(&mut self, topic: &Arc<str>, wait: LateWait<'_>, may_open: bool) -> Option<&mut Interval> {
+    /// Adds a late wait that ends now. Returns its outage, and whether that will be reported.
+    fn add(&mut self, topic: &Arc<str>, wait: LateWait<'_>, may_open: bool) -> (&mut Interval, bool) {
         let from = self.continued_from(topic, wait.partition.map(|at| at.partition), wait.from);
-        if !may_open && !self.reaches_outage(from) {
-            return None;
+        if may_open || self.reaches_outage(from) {
+            self.cover(from, wait.to);
+            return (self.waits.add(wait), true);
         }
-        self.waits.cover(from, wait.to);
-        Some(self.waits.add(wait))
+
+        if self.after_steps.outages().len() > MAX_KEPT_OUTAGES {
+            self.after_steps.take_before(self.after_steps.outages()[1].from);
+        }
+        (self.after_steps.add(wait), false)
+    }
+
+    fn cover(&mut self, from: SimTime, to: SimTime) {
+        self.waits.adopt(&mut self.after_steps, from, to);
+        self.waits.cover(from, to);
     }
 
     /// Counts the late messages that still wait, as if their waits ended now.
@@ -218,10 +229,13 @@ impl Writer {
             batch.partition.map(|partition| TopicPartition { topic: batch.topic.clone(), partition });
 
         let wait = LateWait { partition: partition.as_ref(), from, to: batch.at, messages: count };
-        let Some(outage) = self.outages.add(&batch.topic, wait, may_open) else { return };
+        let (outage, is_reported) = self.outages.add(&batch.topic, wait, may_open);
         let refusal = past.error_behind(partition.as_ref(), &(from..=batch.at));
         let refusal = refusal.filter(|refusal| is_vague(batch.error) && !is_vague(*refusal));
         outage.on_failed_messages(batch, refusal, fate, count);
+        if !is_reported {
+            return;
+        }
         self.causes.on_failure(batch, fate, count, outage.from);
 
         let outage_from = outage.from;
@@ -236,7 +250,7 @@ impl Writer {
     /// Extends the outage of the late messages that still wait until now. They are counted when their waits end.
     fn extend_open_outage(&mut self, now: SimTime, may_open: bool) {
         if let Some(from) = self.outages.open_since(&self.messages, now, may_open) {
-            self.outages.waits.cover(from, now);
+            self.outages.cover(from, now);
         }
     }
 

@@ -107,3 +107,15 @@ fn after_the_last_step_an_outage_goes_on_but_none_begins() {
         assert_eq!(shop.outages(9_000), expected);
     }
 }
+
+#[test]
+fn a_failure_after_the_last_step_counts_once_an_outage_grows_over_it() {
+    let mut shop = Shop::new();
+    shop.failed(0, 1_000, 3_000);
+    shop.0.finish_steps(ms(4_000));
+    shop.failed(1, 4_000, 4_000);
+    assert_eq!(shop.outages(4_000), [(1.0, 3.0, 1, false)]);
+
+    shop.failed(0, 3_500, 5_500);
+    assert_eq!(shop.outages(6_000), [(1.0, 5.5, 3, false)]);
+}
