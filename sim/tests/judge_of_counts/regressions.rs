@@ -89,3 +89,9 @@ fn a_run_that_ends_early_counts_its_duplicates() {
 fn a_deposed_leader_may_acknowledge_a_later_message_at_a_lower_offset() {
     assert_accepted(&[waiting(93)]);
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_send_that_fails_without_a_partition_continues_the_outages_of_its_topic() {
+    assert_accepted(&[waiting(112), waiting(404), waiting(410)]);
+}

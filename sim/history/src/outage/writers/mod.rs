@@ -107,6 +107,15 @@ impl WriteOutages {
         failures.filter(|failure| failure.is_out_at(from)).fold(from, |from, failure| from.min(failure.at))
     }
 
+    /// Continues the outage of each partition of a topic that is out, for a message that has failed without a partition.
+    fn continue_topic(&mut self, topic: &Arc<str>, from: SimTime, to: SimTime) {
+        let places = self.failed.keys().filter(|(failed, _)| failed == topic);
+        let earliest = places.map(|(_, partition)| self.continued_from(topic, *partition, from)).min();
+        if let Some(earliest) = earliest.filter(|earliest| *earliest < from) {
+            self.cover(earliest, to);
+        }
+    }
+
     /// Returns true if a wait that lasts from a time until now is part of a known outage.
     fn reaches_outage(&self, from: SimTime) -> bool {
         self.waits.outages().last().is_some_and(|last| from <= last.to)
@@ -228,6 +237,9 @@ impl Writer {
         let partition =
             batch.partition.map(|partition| TopicPartition { topic: batch.topic.clone(), partition });
 
+        if partition.is_none() {
+            self.outages.continue_topic(&batch.topic, from, batch.at);
+        }
         let wait = LateWait { partition: partition.as_ref(), from, to: batch.at, messages: count };
         let (outage, is_reported) = self.outages.add(&batch.topic, wait, may_open);
         let refusal = past.error_behind(partition.as_ref(), &(from..=batch.at));
