@@ -119,6 +119,8 @@ pub struct Logs {
     deleted_names: BTreeMap<String, SimTime>,
     /// The topic of each record that a leader has appended in the very step in which it deleted that topic's files.
     pub unreadable: Vec<String>,
+    /// The same for each record whose segment has expired in that step, as after a long pause.
+    pub expired_at_once: Vec<String>,
     now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
@@ -148,6 +150,12 @@ impl Logs {
                 if log.is_none() {
                     self.unreadable
                         .extend((*base_offset..*log_end_offset).map(|_| partition.topic.to_string()));
+                }
+                for offset in *base_offset..log.map_or(0, |log| log.start).min(*log_end_offset) {
+                    let mut new = self.records.iter().filter(|it| it.written_at == self.now);
+                    if !new.any(|it| it.offset == offset && it.partition == *partition) {
+                        self.expired_at_once.push(partition.topic.to_string());
+                    }
                 }
             }
             (Event::LogOpened { .. }, Some(partition)) => {

@@ -28,7 +28,7 @@ pub enum Doubt {
     /// A power loss has left a hole in a log: it has undone a part of a truncation, or taken the end of an older segment.
     /// Only a read shows that.
     HoleInLog,
-    /// A leader has appended a record and deleted its topic's files in one step, so that the judge could not read it.
+    /// A leader has appended a record and deleted its file in one step, so that the judge could not read it.
     AppendedAndDeleted,
     /// A record was removed during the final read, which may have had it. A mirror's figures are taken before that.
     RemovedDuringFinalRead,
@@ -173,6 +173,14 @@ impl Truth {
         }
 
         let logs = evidence.logs;
+        let reader = format!("group {} of {}", group.name, group.topic);
+        for _ in logs.expired_at_once.iter().filter(|topic| *topic == group.topic) {
+            let doubt = Some(Doubt::AppendedAndDeleted);
+            self.add("ledger.unread.expired", &reader, doubt);
+            self.add("ledger.missed", &reader, doubt);
+            self.add("group.missed", group.name, doubt);
+        }
+
         let committed = evidence.committed.get(group.name);
         let is_being_processed = |id: RecordId| {
             evidence.clients.unfinished.iter().any(|it| it.record == id && is_member(&it.process))
@@ -220,7 +228,6 @@ impl Truth {
                 Fate::Present | Fate::Compacted | Fate::Lost => continue,
             };
 
-            let reader = format!("group {} of {}", group.name, group.topic);
             self.add(&format!("ledger.unread.{reason}"), &reader, doubt);
             if reason != "deleted" {
                 self.add("group.missed", group.name, doubt);
