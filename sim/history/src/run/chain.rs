@@ -104,6 +104,13 @@ impl Chain {
                 .any(|it| matches!(it.kind, CauseKind::Cut | CauseKind::Down | CauseKind::Paused))
     }
 
+    /// Returns false if a response can still arrive at any moment, as on a slow link or after a pause.
+    fn needs_its_timer(&self) -> bool {
+        use CauseKind::{Backoff, HalfOpen, IdleTimeout, MetadataAge};
+        self.blocks()
+            || self.links.iter().any(|it| matches!(it.kind, Backoff | HalfOpen | IdleTimeout | MetadataAge))
+    }
+
     /// Returns true if the same causes have held the client up without a break since an `earlier` look at them.
     pub fn has_held_since(&self, earlier: &Chain, now: SimTime) -> bool {
         self.blocks()
@@ -117,7 +124,7 @@ impl Chain {
         let Some(first) = first else { return second() };
         let Some(deadline) = first.deadline() else { return Some(first) };
         let outlasts = |second: &Chain| match second.deadline() {
-            Some(own) => own > deadline,
+            Some(own) => own > deadline && second.needs_its_timer(),
             None => second.blocks() && second.step_order() != first.step_order(),
         };
         Some(second().filter(outlasts).unwrap_or(first))
