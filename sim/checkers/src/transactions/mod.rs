@@ -304,13 +304,13 @@ impl Transactions {
     }
 
     /// Returns the record of `epoch` at an offset, and its transaction. With -1, it is the newest leader's record.
-    fn find(&self, at: PartitionIndex, offset: i64, epoch: i32) -> Option<(Record, usize)> {
+    fn find(&self, at: PartitionIndex, offset: i64, epoch: i32) -> Option<(Record, Written)> {
         let is_meant = |((.., own), written): &(&Record, &Written)| match epoch.min(*own) {
             ..0 => !written.is_dropped,
             _ => epoch == *own,
         };
         let found = self.by_record.range(at_offsets(at, offset..offset + 1)).rfind(is_meant);
-        found.map(|(record, written)| (*record, written.transaction))
+        found.map(|(record, written)| (*record, *written))
     }
 
     /// Checks a read of a record, whose `epoch` may be -1. `client` is the reader's index if it is a transactional client.
@@ -322,8 +322,9 @@ impl Transactions {
         reader: Reader,
         client: Option<usize>,
     ) {
-        let Some((record, index)) = self.find(at, offset, epoch) else { return };
-        let marker = self.marker_after(index, record).map(|marker| marker.map(|(_, commits)| commits));
+        let Some((record, written)) = self.find(at, offset, epoch) else { return };
+        let index = written.transaction;
+        let marker = self.marker_after(written, record).map(|marker| marker.map(|(_, commits)| commits));
         let fate = self.all[&index].fate;
         let aborted = fate == Fate::Aborted || marker == Some(Some(false));
         let own = client.is_some_and(|client| self.current.get(&client) == Some(&index));
@@ -347,14 +348,9 @@ impl Transactions {
 
     /// Returns the offset of the next marker after a record, and whether it commits: `Some(None)` if there is no marker
     /// yet, and `None` if the producer id is unknown.
-    fn marker_after(
-        &self,
-        index: usize,
-        record @ (at, offset, epoch): Record,
-    ) -> Option<Option<(i64, bool)>> {
-        let producer = self.all[&index].producer?;
-        let is_dropped = self.by_record.get(&record).is_some_and(|written| written.is_dropped);
-        Some(self.markers.next(at, producer, offset, Branch { epoch, is_dropped }))
+    fn marker_after(&self, written: Written, (at, offset, epoch): Record) -> Option<Option<(i64, bool)>> {
+        let producer = self.all[&written.transaction].producer?;
+        Some(self.markers.next(at, producer, offset, Branch { epoch, is_dropped: written.is_dropped }))
     }
 
     /// Returns whether the next marker of a producer in the newest leader's log commits, if there is one after `offset`.
@@ -376,7 +372,8 @@ impl Transactions {
 
     fn outcome_of(&self, index: usize, record: Record) -> Outcome {
         let Transaction { transactional_id, began, since, fate, records, .. } = &self.all[&index];
-        let marker = self.marker_after(index, record).flatten();
+        let is_dropped = self.by_record.get(&record).is_some_and(|written| written.is_dropped);
+        let marker = self.marker_after(Written { transaction: index, is_dropped }, record).flatten();
         let is_aborted = marker.is_some_and(|(_, commits)| !commits);
         let found = is_aborted
             .then_some(records)
@@ -401,9 +398,9 @@ impl Transactions {
     /// Returns whether the newest leader's record at an offset is known to be committed; `None` if it belongs to no known
     /// transaction.
     pub fn is_committed(&self, at: PartitionIndex, offset: i64) -> Option<bool> {
-        let (record, index) = self.find(at, offset, -1)?;
-        let by_marker = self.marker_after(index, record).flatten().map(|(_, commits)| commits);
-        Some(by_marker.unwrap_or(self.all[&index].fate == Fate::Committed))
+        let (record, written) = self.find(at, offset, -1)?;
+        let by_marker = self.marker_after(written, record).flatten().map(|(_, commits)| commits);
+        Some(by_marker.unwrap_or_else(|| self.all[&written.transaction].fate == Fate::Committed))
     }
 
     /// Returns the newest leaders' transactional records that are not known to be committed.
