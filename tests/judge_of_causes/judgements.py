@@ -11,6 +11,7 @@ class Ruling(Enum):
     SECOND_FAULT_SUFFICES = "a second fault suffices alone, and without it the claim is confirmed"
     SECOND_FAULT_HIDES = "a second fault hides the setting, and without it the claim is confirmed"
     ABSORBED = "a lesser part of the outage grows with the setting, but the whole does not move"
+    UNENDED = "this part moves with the setting, but the outage lasts until the end of the run anyway"
     NOISE = "other network latencies move the outage as much"
     TOO_SHORT = "the wait is too short to measure"
     UNCHANGEABLE = "the setting has no other valid value that keeps the nodes in their roles"

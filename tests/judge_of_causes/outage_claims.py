@@ -124,7 +124,11 @@ class Trial:
             growth = seconds_blamed_on(name, self.outage, changed) - seconds_blamed_on(name, self.outage, unchanged)
             if not self.wait.is_main and is_raised and growth >= self.least_effect(predicted):
                 rulings.add(Ruling.ABSORBED)
-        return next((it for it in (Ruling.NOISE, Ruling.ABSORBED, Ruling.REFUTED) if it in rulings), Ruling.UNCHANGEABLE)
+            if not self.outage["ended"] and abs(shift) >= self.least_effect(predicted):
+                rulings.add(Ruling.UNENDED)
+
+        by_priority = (Ruling.NOISE, Ruling.ABSORBED, Ruling.UNENDED, Ruling.REFUTED)
+        return next((it for it in by_priority if it in rulings), Ruling.UNCHANGEABLE)
 
     def weigh(self, effect_seconds: float, predicted_seconds: float, without: frozenset[int]) -> Ruling:
         if effect_seconds < self.least_effect(predicted_seconds):
