@@ -203,7 +203,7 @@ impl Outcomes {
     /// Reduces the report of either side to what both Highwater's client and the Java client show.
     pub fn leave_out_client_internals(&mut self, report: &mut RunReport, scenario: &Scenario) {
         self.leave_out(
-            "with the Java client: a producer's last error, and whether a failed message is indefinite",
+            "with the Java client: a producer's errors, and whether a failed message is indefinite",
         );
         self.leave_out("with the Java client: outages of the kinds reset, uncommitted and crashed");
         self.leave_out("with the Java client: the checkers of polls, of the order of sends, and of groups");
@@ -219,6 +219,8 @@ impl Outcomes {
         report.outages.retain(|outage| {
             matches!(outage.kind, OutageKind::Stalled | OutageKind::Behind | OutageKind::Refused)
         });
+        // These count only the messages that are known not to be indefinite.
+        report.outages.iter_mut().for_each(|outage| outage.failed_by_error.clear());
     }
 }
 
