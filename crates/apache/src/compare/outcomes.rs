@@ -29,6 +29,8 @@ pub enum Unit {
     Events,
     /// A count that grows with the traffic.
     Messages,
+    /// Lost or duplicated messages. A few more messages in the run do not explain more of these.
+    Harms,
     /// Seconds that depend only on the sessions of brokers.
     SessionSeconds,
     /// Seconds that also depend on retries.
@@ -40,7 +42,7 @@ pub enum Unit {
 impl Unit {
     pub fn format(self, number: f64) -> String {
         match self {
-            Unit::Events | Unit::Messages => format!("{number:.0}"),
+            Unit::Events | Unit::Messages | Unit::Harms => format!("{number:.0}"),
             Unit::SessionSeconds | Unit::RetrySeconds | Unit::GroupSeconds => format!("{number:.1} s"),
         }
     }

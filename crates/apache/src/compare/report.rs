@@ -272,12 +272,9 @@ impl Outcomes {
             // The other counts add up to the acknowledged messages.
             let Balance { acknowledged: _, present, removed, lost, unchecked } = balance;
             let owner = format!("topic {topic}");
-            let counts = [
-                ("present messages", present),
-                ("lost messages", lost),
-                ("unchecked messages", &unchecked.values().sum()),
-            ];
+            let counts = [("present messages", present), ("unchecked messages", &unchecked.values().sum())];
             self.add_counts(Unit::Messages, &owner, &counts);
+            self.add_counts(Unit::Harms, &owner, &[("lost messages", lost)]);
             for (removal, count) in removed {
                 let what = format!("messages removed by {}", <&str>::from(removal));
                 self.add_counts(Unit::Messages, &owner, &[(&what, count)]);
@@ -356,7 +353,7 @@ impl Outcomes {
             ("committed transactions", committed),
             ("aborted transactions", aborted),
         ];
-        self.add_counts(Unit::Messages, name, &harms);
+        self.add_counts(Unit::Harms, name, &harms);
         self.add_counts(Unit::Messages, name, &counts);
         let suffered = harms.iter().filter(|(_, count)| **count > 0);
         self.result.extend(suffered.map(|(what, _)| format!("{what} of {name}")));
@@ -459,11 +456,14 @@ impl Outcomes {
         let counts = [
             ("copies", copied),
             ("pending copies", behind),
-            ("missing copies", missing),
-            ("duplicated copies", duplicated),
             ("copies of aborted messages", aborted),
             ("copies at other offsets", shifted),
         ];
+        self.add_counts(
+            Unit::Harms,
+            &owner,
+            &[("missing copies", missing), ("duplicated copies", duplicated)],
+        );
         self.add_counts(Unit::Messages, &owner, &counts);
 
         // The time of a failover follows from the durations of the steps.
@@ -472,7 +472,7 @@ impl Outcomes {
         };
         let pause = |unit, of: &str| Section::Outages.number(unit, format!("the pause of {of}"));
         let failover = format!("the failover with {owner}");
-        self.add_counts(Unit::Messages, &failover, &[("missing messages", missing)]);
+        self.add_counts(Unit::Harms, &failover, &[("missing messages", missing)]);
         self.add(
             pause(Unit::RetrySeconds, &format!("writes in {failover}")),
             write_pause_seconds.unwrap_or(0.0),

@@ -58,7 +58,7 @@ impl Tolerances {
     pub(super) fn accepts(&self, unit: Unit, seeds: &[f64], number: f64) -> bool {
         let (low, high) = range(seeds);
         // A time must be near a seed. If the seeds have either no outage or one of 30 s, 15 s is another behaviour.
-        let is_count = matches!(unit, Unit::Events | Unit::Messages);
+        let is_count = matches!(unit, Unit::Events | Unit::Messages | Unit::Harms);
         (is_count && (low..=high).contains(&number))
             || seeds.iter().any(|seed| self.is_near(unit, high - low, *seed, number))
     }
@@ -72,7 +72,7 @@ impl Tolerances {
     fn is_near(&self, unit: Unit, spread: f64, first: f64, second: f64) -> bool {
         let limit = match unit {
             // However much the seeds vary, none is not like some, and 1 is not like 1,000.
-            Unit::Events | Unit::Messages => first.abs().min(second.abs()),
+            Unit::Events | Unit::Messages | Unit::Harms => first.abs().min(second.abs()),
             _ => f64::INFINITY,
         };
         (first - second).abs() <= self.margin(unit, spread).min(limit)
@@ -81,8 +81,8 @@ impl Tolerances {
     fn margin(&self, unit: Unit, spread: f64) -> f64 {
         match unit {
             // A count that is equal in all seeds can depend only on how long the producers run: see `workload`.
-            Unit::Messages if spread > 0.0 => self.messages + (spread * SHARE_OF_COUNTS).ceil(),
-            Unit::Messages | Unit::Events => (spread * SHARE_OF_COUNTS).ceil(),
+            Unit::Messages | Unit::Harms if spread > 0.0 => self.messages + (spread * SHARE_OF_COUNTS).ceil(),
+            Unit::Messages | Unit::Harms | Unit::Events => (spread * SHARE_OF_COUNTS).ceil(),
             Unit::SessionSeconds => self.fencing_seconds + spread * SHARE_OF_TIMES,
             Unit::RetrySeconds => self.client_seconds + spread * SHARE_OF_TIMES,
             Unit::GroupSeconds => self.group_seconds + spread * SHARE_OF_TIMES,
