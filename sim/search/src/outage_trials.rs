@@ -3,6 +3,7 @@
 //! The settings that its causes name come first, and their results are reported whether or not they help. Of the other
 //! changes, the first that helps is reported.
 
+use reports::ledger::UnreadReason;
 use reports::plain::counted;
 use reports::{OutageKind, OutageReport, RemedyReport, RunReport, Setting, Verdict};
 use scenario::Scenario;
@@ -77,7 +78,7 @@ fn try_candidates(
         }
 
         let Some(setting) = tests.filter(|_| !best.is_gone()) else { return };
-        if !raises_limit && !before.has_event && after.is_about(before) {
+        if !raises_limit && !before.has_event && before.has_ended && after.is_about(before) {
             refute(outage, &setting);
         }
     }
@@ -147,18 +148,19 @@ struct Extent {
     /// True for a crash or a reset, whose length says nothing.
     has_event: bool,
     has_ended: bool,
-    /// The acknowledged messages that the whole run has lost.
+    /// The acknowledged messages that the whole run has lost, or that retention has removed unread.
     lost: u64,
 }
 
 impl Extent {
     fn of(outages: &[&OutageReport], run: &RunReport) -> Extent {
+        let expired = run.ledger.unread.iter().filter(|it| it.reason == UnreadReason::Expired);
         Extent {
             seconds: outages.iter().map(|it| it.seconds()).fold(0.0, f64::max),
             failed: outages.iter().map(|it| it.unsuccessful()).sum(),
             has_event: outages.iter().any(|it| is_event(it)),
             has_ended: outages.iter().all(|it| it.ended),
-            lost: run.clients.values().map(|client| client.lost).sum(),
+            lost: run.clients.values().map(|client| client.lost).chain(expired.map(|it| it.records)).sum(),
         }
     }
 
@@ -179,7 +181,7 @@ impl Extent {
         let is_as_long =
             (self.seconds - other.seconds).abs() <= NOISE_SECONDS.min(NOISE_SHARE * other.seconds);
         let fails_as_many = self.failed.abs_diff(other.failed) as f64 <= NOISE_SHARE * other.failed as f64;
-        (is_as_long && fails_as_many) || !(self.has_ended || other.has_ended)
+        is_as_long && fails_as_many
     }
 
     fn compared_with(self, before: Extent) -> String {
@@ -205,7 +207,10 @@ impl Extent {
             text += &format!(", and {messages} instead of {}", before.failed);
         }
         if self.lost > before.lost {
-            text += &format!(", but {} instead of {} acknowledged messages are lost", self.lost, before.lost);
+            text += &format!(
+                ", but {} instead of {} acknowledged messages are lost or expire unread",
+                self.lost, before.lost
+            );
         }
         text
     }
