@@ -1,5 +1,7 @@
 //! An outage while it is open, and the list of those that have ended.
 
+use std::collections::BTreeSet;
+
 use client::{FailureOutcome, ReportedError, TopicPartition};
 use reports::{Cause, OutageKind, OutagePhase, OutageReport};
 use wire::ErrorCode;
@@ -370,7 +372,12 @@ impl Log {
         self.0.extend(outage);
         if self.0.len() > MAX_OUTAGES {
             self.0.sort_by(|a, b| b.seconds().total_cmp(&a.seconds()));
-            self.0.truncate(MAX_OUTAGES * 3 / 4);
+            let shorter = self.0.split_off(MAX_OUTAGES * 3 / 4);
+
+            // A bound needs the longest outage of its own client or group, however short that is.
+            let subject = |outage: &OutageReport| (outage.client.clone(), outage.group.clone());
+            let mut subjects: BTreeSet<_> = self.0.iter().map(subject).collect();
+            self.0.extend(shorter.into_iter().filter(|outage| subjects.insert(subject(outage))));
         }
     }
 
@@ -413,6 +420,21 @@ impl Log {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_full_log_keeps_the_longest_outage_of_each_client() {
+        let outage = |client: &str, to_seconds| {
+            Some(OutageReport { client: client.to_owned(), to_seconds, ..Default::default() })
+        };
+        let mut log = Log::default();
+        log.add(outage("till", 2.0));
+        log.add(outage("till", 3.0));
+        (0..MAX_OUTAGES).for_each(|_| log.add(outage("shop", 9.0)));
+
+        let kept: Vec<f64> =
+            log.0.iter().filter(|it| it.client == "till").map(OutageReport::seconds).collect();
+        assert_eq!(kept, [3.0]);
+    }
 
     #[test]
     fn a_step_after_the_end_of_an_outage_is_not_its_cause() {
