@@ -78,6 +78,8 @@ pub struct KeyMove {
 
 /// Failures that are further apart belong to different episodes.
 const FAILURE_GAP: Micros = 2_000_000;
+/// The `outcome` in a film of an error that concerns no message. A healthy producer gets such errors when it starts.
+const FAILED_REQUEST: i64 = 2;
 
 impl Run {
     pub(super) fn read_topics(&mut self, document: &Document) -> Result<(), FilmError> {
@@ -109,7 +111,8 @@ impl Run {
                 topic.messages.push(*message);
             }
         }
-        let errors = document.rows(&document.errors, ["at", "process", "error"])?;
+        let mut errors = document.rows(&document.errors, ["at", "process", "error", "outcome"])?;
+        errors.retain(|[.., outcome]| *outcome != FAILED_REQUEST);
         let resends = document.rows(&document.resends, ["at", "process", "count"])?;
         for topic in &mut topics {
             self.count_messages(topic);
@@ -123,8 +126,8 @@ impl Run {
                 && are_simulated
                 && topic.messages.iter().all(|message| message.key.is_none());
             let name = |process: i64| &self.processes[process as usize].name;
-            let own = errors.iter().filter(|[_, process, _]| topic.producers.contains(name(*process)));
-            let own = own.filter_map(|[at, process, error]| {
+            let own = errors.iter().filter(|[_, process, ..]| topic.producers.contains(name(*process)));
+            let own = own.filter_map(|[at, process, error, _]| {
                 Some((*at, name(*process).clone(), document.texts.get(*error as usize)?.clone()))
             });
             topic.errors = own.collect();
