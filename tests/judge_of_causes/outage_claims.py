@@ -124,7 +124,7 @@ class Trial:
             growth = seconds_blamed_on(name, self.outage, changed) - seconds_blamed_on(name, self.outage, unchanged)
             if not self.wait.is_main and is_raised and growth >= self.least_effect(predicted):
                 rulings.add(Ruling.ABSORBED)
-            if not self.outage["ended"] and abs(shift) >= self.least_effect(predicted):
+            if not self.outage["ended"] and abs(growth) >= self.least_effect(predicted):
                 rulings.add(Ruling.UNENDED)
 
         by_priority = (Ruling.NOISE, Ruling.ABSORBED, Ruling.UNENDED, Ruling.REFUTED)

@@ -134,8 +134,9 @@ impl Chain {
     /// still goes on at `open_at`, a timer that runs then may yet do so.
     pub fn drop_idle_timers(&mut self, open_at: Option<SimTime>) {
         let root = self.links.len() - 1;
+        let open_at = open_at.filter(|_| self.needs_its_timer());
         for SeenTimer { timer, longest_run } in &self.timers {
-            let may_expire = open_at.is_some_and(|at| at.mono() < timer.deadline) && *longest_run >= GRAVE;
+            let may_expire = open_at.is_some_and(|at| at.mono() < timer.deadline);
             if may_expire || is_most(longest_run.0, timer.length().0) {
                 continue;
             }

@@ -268,16 +268,23 @@ impl<'a> Diagnosis<'a> {
         };
         let name = self.node_name(follower.id);
         let waits = format!("the high watermark of {} waits for {name}", self.partition_name(at));
-        if let Some(controller) = self.no_controller_for(leader) {
-            let state = reason.map_or(String::new(), |reason| format!(", although {}", reason.brief()));
-            let text = format!("{waits}, which only the controller can remove from the ISR{state}");
-            return Some(Chain::new(CauseKind::IsrChange, text).about(&name).because(controller));
-        }
 
         // Whichever timer expires first removes it.
         let lag = follower.lag_timer(self.world.node(leader)?.config().replica.lag_time_max);
         let session = self.expiring_session(self.node_proc(follower.id)?);
         let timer = [session, lag].into_iter().flatten().min_by_key(|timer| timer.deadline);
+
+        // The controller matters once the removal is due, or if no session runs that would make it due.
+        let is_gone = self.node_proc(follower.id).is_some_and(|proc| self.not_serving(proc).is_some());
+        let is_due = timer.is_none_or(|it| it.deadline <= self.now.mono()) || (is_gone && session.is_none());
+        let is_same_fault =
+            |other: &Chain| reason.as_ref().is_none_or(|it| it.step_order() == other.step_order());
+        if let Some(controller) = self.no_controller_for(leader).filter(|it| is_due || is_same_fault(it)) {
+            let state = reason.map_or(String::new(), |reason| format!(", although {}", reason.brief()));
+            let text = format!("{waits}, which only the controller can remove from the ISR{state}");
+            return Some(Chain::new(CauseKind::IsrChange, text).about(&name).because(controller));
+        }
+
         let (kind, text) = match (replica.isr.contains(&follower.id), timer == lag) {
             (true, false) => (CauseKind::FollowerSession, "stays in the ISR until its session has expired"),
             (true, true) => (CauseKind::FollowerLag, "stays in the ISR until it has lagged for too long"),
