@@ -164,7 +164,7 @@ fn slow_failover() -> Value {
             { "kill": { "controller": "active" } },
             { "wait": "15s" },
             { "start": "old" },
-            { "expect": { "client": "api", "longest_outage": "11s" } },
+            { "expect": { "client": "api", "longest_outage": "10500ms" } },
         ],
     })
 }

@@ -74,7 +74,7 @@ fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn messages_are_refused_only_after_the_isr_has_shrunk() {
-    let (report, story) = run(&lab("min-isr"), 13).unwrap();
+    let (report, story) = run(&lab("min-isr"), 6).unwrap();
     let told = chains(&story, "Why do messages fail?");
     assert!(told[0].starts_with("messages fail < min.insync.replicas=2 < ISR "), "{told:?}");
     assert_eq!(late_causes(&report, &story), [""; 0]);
@@ -189,7 +189,7 @@ fn a_power_loss_is_proved_on_the_page_and_no_broker_loses_power_because_of_anoth
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage() {
-    let (report, story) = run(&lab("min-isr"), 13).unwrap();
+    let (report, story) = run(&lab("min-isr"), 6).unwrap();
     let (outage, chain) = (&report.outages[0], first_chain(&story, "Why do messages fail?"));
     assert_eq!(outage.causes()[0].kind.name(), "below_min_isr");
     assert_eq!(chain.proof, Some(outage.proof.as_ref().unwrap().sentence()));

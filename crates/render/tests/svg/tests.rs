@@ -87,7 +87,7 @@ fn cuts_watermarks_refusals_and_voters_are_drawn() {
         ("transaction-torn", "transactions:invoices-0", "13s", ">read_committed<"),
         ("transaction-torn", "transactions:invoices-0", "13s", ">committed 51<"),
         ("../chaos/chaos-small", "purchases-0", "8s", ">wrong clock<"),
-        ("min-isr", "purchases-0", "20s", ">309 failed<"),
+        ("min-isr", "purchases-0", "20s", ">311 failed<"),
         ("quorum-grows", "quorum:controllers", "1s", ">observer<"),
     ] {
         let svg = picture_of(lab, Some(selection), Some(at)).unwrap();

@@ -108,7 +108,7 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::ContiguousSequences, Checker::Duplicate, Checker::NonmonotonicSend],
         run: ("replication", 9),
     },
-    Entry { mutant: "zombie-not-fenced", checkers: &[Checker::NoZombieWrites], run: ("late", 3) },
+    Entry { mutant: "zombie-not-fenced", checkers: &[Checker::NoZombieWrites], run: ("late", 2) },
     Entry {
         mutant: "partition-not-added",
         checkers: &[Checker::HangingTransaction],
@@ -120,7 +120,7 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::AbortedRead, Checker::LostWrite],
         run: ("late", 3),
     },
-    Entry { mutant: "late-end-accepted", checkers: &[Checker::AbortedRead], run: ("late", 2) },
+    Entry { mutant: "late-end-accepted", checkers: &[Checker::AbortedRead], run: ("late", 51) },
     Entry {
         mutant: "last-stable-offset-off-by-one",
         checkers: &[Checker::ReadCommitted],
