@@ -134,16 +134,16 @@ impl RunHistory {
         // The process may have been started again since.
         let end = self.faults_of(client).find(|it| it.ends_process() && it.overlaps(&membership));
         let left = *membership.end();
-        end.or_else(|| match self.member_expiry(member, membership) {
-            Some(expiry) => {
-                Fault::behind(expiry.silence(), self.faults_on_path(client, expiry.node, &MEMBER_REQUESTS))
-            }
+        let Some(expiry) = self.member_expiry(member, membership) else {
             // After a pause, a consumer finds that it has not polled in time, and leaves.
-            None => Fault::behind(
-                before(left, RECENT)..=left,
-                self.faults_of(client).filter(|it| it.how == How::Paused),
-            ),
-        })
+            let pauses = self.faults_of(client).filter(|it| it.how == How::Paused);
+            return end.or_else(|| Fault::behind(before(left, RECENT)..=left, pauses));
+        };
+
+        // A new coordinator starts the session of a dead member anew.
+        let faults = self.faults_on_path(client, expiry.node, &MEMBER_REQUESTS);
+        end.filter(|it| it.from <= *expiry.silence().start())
+            .or_else(|| Fault::behind(expiry.silence(), faults))
     }
 
     fn is_in(&self, cluster: ClusterId, node: ProcId) -> bool {
