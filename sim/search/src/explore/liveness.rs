@@ -19,6 +19,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use reports::{EntryKind, NodeChange};
 use scenario::{ClientKind, Duration, parse_step};
 use serde_json::{Value, json};
 use sim::observer::group_history::GroupHistory;
@@ -41,17 +42,28 @@ const MAX_STEP_WAIT: u64 = 10 * MINUTE;
 const MINUTE: u64 = 60_000_000_000;
 /// Maximum number of rounds in which halted nodes are restarted and given a minute to come up.
 const MAX_RESTART_ROUNDS: usize = 8;
+/// After this many waits, groups must stay stable even if brokers are still being fenced.
+const MAX_IDLE_ROUNDS: usize = 3;
 
 /// The next stage of the liveness phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Heal,
-    Nodes { round: usize },
+    Nodes {
+        round: usize,
+    },
     Leaders,
     Progress,
     StopProducers,
     CaughtUp,
-    Idle,
+    Idle {
+        round: usize,
+    },
+    /// The wait of that round has begun at this entry of the timeline.
+    Quiet {
+        round: usize,
+        first_entry: usize,
+    },
     RestartProducers,
     Done,
 }
@@ -170,7 +182,8 @@ impl LivenessPhase {
             Stage::Progress => self.expect_progress(view),
             Stage::StopProducers => self.stop_producers(view),
             Stage::CaughtUp => self.expect_caught_up(view),
-            Stage::Idle => self.idle(view),
+            Stage::Idle { round } => self.idle(view, round),
+            Stage::Quiet { round, first_entry } => self.expect_quiet(view, round, first_entry),
             Stage::RestartProducers => self.restart_producers(),
             Stage::Done => Stage::Done,
         };
@@ -299,14 +312,26 @@ impl LivenessPhase {
                 );
             }
         }
-        if std::mem::take(&mut self.idle) { Stage::Idle } else { Stage::Done }
+        if std::mem::take(&mut self.idle) { Stage::Idle { round: 1 } } else { Stage::Done }
     }
 
-    fn idle(&mut self, view: &SimView<'_>) -> Stage {
-        let (bounds, groups) = (LivenessBounds::of(view.runner), exemptions::groups(view));
+    fn idle(&mut self, view: &SimView<'_>, round: usize) -> Stage {
+        let bounds = LivenessBounds::of(view.runner);
+        let groups = exemptions::groups(view);
         let quiet_after = groups.iter().map(|group| bounds.until_quiet(group).0).max();
         self.add(json!({ "wait": Duration(quiet_after.unwrap_or(MAX_STEP_WAIT)).to_string() }));
-        for group in groups {
+        Stage::Quiet { round, first_entry: view.runner.observer.timeline.entries.len() }
+    }
+
+    fn expect_quiet(&mut self, view: &SimView<'_>, round: usize, first_entry: usize) -> Stage {
+        // An unreliable network can get a broker fenced during the wait, which must outlast the effects of that too.
+        let mut entries = view.runner.observer.timeline.entries.iter().skip(first_entry);
+        if round < MAX_IDLE_ROUNDS && entries.any(|entry| entry.kind == EntryKind::Node(NodeChange::Fenced)) {
+            return Stage::Idle { round: round + 1 };
+        }
+
+        let bounds = LivenessBounds::of(view.runner);
+        for group in exemptions::groups(view) {
             let subject = Subject::StaysStable(group.clone());
             if exemptions::find_in_advance(&subject, view).is_none() {
                 let stable = json!({ "group": group, "state": "Stable" });
