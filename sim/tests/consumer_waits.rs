@@ -33,6 +33,23 @@ fn an_outage_has_ended_if_its_messages_are_read_after_the_last_step() {
 }
 
 #[test]
+fn an_older_backlog_does_not_hide_the_cause_of_a_stall() {
+    let config = json!({ "auto.offset.reset": "earliest", "max.poll.records": 1 });
+    let report = run(json!({
+        "clients": {
+            "till": { "producer": { "topic": "copies" } },
+            "slow": { "consumer": { "topics": ["orders"], "group": "billing", "processing": "60s", "config": config } },
+            "fast": { "consumer": { "topics": ["copies"], "group": "billing", "config": config } },
+        },
+        "steps": [{ "wait": "14s" }, { "stop": "fast" }, { "start": "fast" }, { "wait": "25s" }],
+    }));
+
+    let [outage] = &report.outages[..] else { panic!("{:#?}", report.outages) };
+    assert_eq!(outage.phases[0].causes[0].kind, CauseKind::TooSlow, "{outage:#?}");
+    assert!(outage.causes()[0].text.contains("rebalance of group billing waits for slow"), "{outage:#?}");
+}
+
+#[test]
 fn a_group_that_never_commits_misses_what_it_skips() {
     for (reset, missed) in [("latest", 1), ("earliest", 0)] {
         let reader = json!({ "topics": ["orders"], "group": "billing", "commit": "none", "config": { "auto.offset.reset": reset } });

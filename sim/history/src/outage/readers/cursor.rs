@@ -91,6 +91,12 @@ impl ReadCursor {
         self.unread.oldest().is_some_and(|batch| self.is_late(reader, at, batch, stalled_below))
     }
 
+    /// Returns true if the present gap is a stall, provided that it lasts until `at`.
+    pub fn is_stalled_at(&self, reader: &Reader, at: SimTime) -> bool {
+        let at = at.min(reader.until);
+        at.since(self.gap.idle_from + self.processing_in_gap(reader, at)) >= MIN_OUTAGE
+    }
+
     #[inline(always)]
     pub fn append(&mut self, reader: &Reader, batch: UnreadBatch) {
         if self.unread.oldest().is_none() {
@@ -207,9 +213,7 @@ impl ReadCursor {
 
     /// Returns the value that `stalled_below` has if the gap lasts until `at`.
     fn stalled_below_at(&self, reader: &Reader, at: SimTime) -> i64 {
-        let at = at.min(reader.until);
-        let idle = at.since(self.gap.idle_from + self.processing_in_gap(reader, at));
-        if idle >= MIN_OUTAGE { self.unread.end() } else { self.stalled_below }
+        if self.is_stalled_at(reader, at) { self.unread.end() } else { self.stalled_below }
     }
 
     fn is_late(&self, reader: &Reader, at: SimTime, batch: &UnreadBatch, stalled_below: i64) -> bool {

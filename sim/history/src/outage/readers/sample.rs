@@ -1,5 +1,7 @@
 //! Looks up the causes of the waits that are going on, and closes the outages that no wait can prolong.
 
+use std::cmp::Reverse;
+
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -19,9 +21,18 @@ const LOOKAHEAD: Nanos = Nanos::from_millis(400);
 #[derive(Clone, Copy)]
 struct OpenWaits<'a> {
     since: SimTime,
-    /// The partition with the longest wait among those that are late, or else among those that soon will be.
-    worst: Option<&'a ReadCursor>,
-    is_late: bool,
+    /// The partition whose wait is explained: the one with the longest wait among those of the highest severity.
+    worst: Option<(Severity, &'a ReadCursor)>,
+}
+
+/// How bad the wait of a partition is at present, in ascending order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Severity {
+    SoonLate,
+    /// Its late messages queue behind earlier ones.
+    Behind,
+    /// This outranks a backlog, because one slow member always has the oldest message, and would hide every stall.
+    Stalled,
 }
 
 impl Readers {
@@ -59,7 +70,7 @@ impl Readers {
 
     fn sample_waits(&mut self, sources: Sources<'_>, pace: Pace, log: &mut Log) {
         let now = sources.world.now();
-        let mut all = vec![OpenWaits { since: now, worst: None, is_late: false }; self.readers.len()];
+        let mut all = vec![OpenWaits { since: now, worst: None }; self.readers.len()];
         for cursor in self.logs.cursors_mut() {
             let Some(since) = cursor.waiting_since() else { continue };
             let open = &mut all[cursor.reader];
@@ -74,9 +85,9 @@ impl Readers {
         self.oldest_wait = all.iter().map(|open| open.since).min().unwrap_or(now);
         for (reader, open) in self.readers.iter_mut().zip(all) {
             reader.close_outages(open.since, self.watched_until.unwrap_or(SimTime::END), log);
-            let Some(cursor) = open.worst.filter(|_| now < reader.until) else { continue };
+            let Some((severity, cursor)) = open.worst.filter(|_| now < reader.until) else { continue };
             let diagnosis = Diagnosis::new(sources, reader.cluster);
-            if open.is_late {
+            if severity > Severity::SoonLate {
                 reader.explain_outage(&diagnosis, cursor, pace);
             } else if pace.may_open {
                 reader.affected = cursor.last_owner.unwrap_or(0);
@@ -92,15 +103,16 @@ fn may_be_late_soon(since: SimTime, now: SimTime) -> bool {
 
 impl<'a> OpenWaits<'a> {
     fn consider(&mut self, reader: &Reader, cursor: &'a ReadCursor, now: SimTime) {
-        let is_longer = self.worst.is_none_or(|worst| cursor.waiting_since() < worst.waiting_since());
-        if self.is_late && !is_longer {
-            return;
-        }
-        if cursor.is_late_at(reader, now) {
-            self.worst = Some(cursor);
-            self.is_late = true;
-        } else if !self.is_late && is_longer && cursor.is_late_at(reader, now + LOOKAHEAD) {
-            self.worst = Some(cursor);
+        let severity = match cursor.is_late_at(reader, now) {
+            true if cursor.is_stalled_at(reader, now) => Severity::Stalled,
+            true => Severity::Behind,
+            false if cursor.is_late_at(reader, now + LOOKAHEAD) => Severity::SoonLate,
+            false => return,
+        };
+
+        let rank = |(severity, cursor): (Severity, &ReadCursor)| (severity, Reverse(cursor.waiting_since()));
+        if self.worst.is_none_or(|worst| rank((severity, cursor)) > rank(worst)) {
+            self.worst = Some((severity, cursor));
         }
     }
 }
