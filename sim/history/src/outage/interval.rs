@@ -10,6 +10,7 @@ use world::SimTime;
 
 use super::MIN_OUTAGE;
 use super::cause::{Backlog, Chain};
+use super::hindsight::{self, Phase};
 pub(super) use crate::run::seconds;
 use crate::run::{ErrorShares, FailedBatch, Period};
 
@@ -68,15 +69,6 @@ struct Errors {
     indefinite: ErrorShares,
     /// The nanoseconds of the wait.
     waited: ErrorShares,
-}
-
-#[derive(Clone)]
-struct Phase {
-    from: SimTime,
-    to: SimTime,
-    total: Nanos,
-    refused: u64,
-    chain: Chain,
 }
 
 impl Interval {
@@ -233,21 +225,9 @@ impl Interval {
     pub(crate) fn add_cause(&mut self, now: SimTime, chain: Chain) {
         let since = if self.current.is_some() { now } else { self.from };
         self.extend_phase(now);
-        let total = Nanos(now.since(since).0 + self.take_enclosed_phases(now, &chain).0);
+        let total = now.since(since);
         let index = self.add_phase(Phase { from: since, to: now, total, refused: 0, chain });
         self.current = Some((now, index));
-    }
-
-    /// Removes the phases of other faults that came and went while `chain` held the client up anyway. Returns their time.
-    fn take_enclosed_phases(&mut self, now: SimTime, chain: &Chain) -> Nanos {
-        let known =
-            self.phases.iter().find(|it| it.chain.is_like(chain) && chain.has_held_since(&it.chain, now));
-        let Some(last_seen) = known.map(|phase| phase.to) else { return Nanos::ZERO };
-
-        let is_enclosed = |it: &mut Phase| {
-            it.from >= last_seen && it.refused == 0 && it.chain.step_order() != chain.step_order()
-        };
-        Nanos(self.phases.extract_if(.., is_enclosed).map(|phase| phase.total.0).sum())
     }
 
     /// Records causes that were looked up before the outage was known. Each has held from its time on.
@@ -283,6 +263,7 @@ impl Interval {
         if let Some((at, index)) = self.current.filter(|(at, _)| *at < until) {
             let phase = &mut self.phases[index];
             (phase.to, phase.total) = (until, Nanos(phase.total.0 + until.since(at).0));
+            phase.chain.run_timers(until);
         }
     }
 
@@ -312,17 +293,7 @@ impl Interval {
             return None;
         }
         self.extend_phase(self.to);
-        // The last sample can follow the end of the outage, and find a fault that has come in between.
-        for phase in self.phases.iter_mut().filter(|phase| phase.chain.step_time() > Some(self.to)) {
-            phase.chain = Chain::unknown();
-        }
-        // A sample that falls between the end of a cause and the client's next attempt finds nothing.
-        if self.main_cause().is_some() {
-            self.phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
-        }
-        for phase in &mut self.phases {
-            phase.chain.drop_idle_timers((!ended && phase.to >= self.to).then_some(self.to));
-        }
+        hindsight::review(&mut self.phases, self.to, ended);
 
         let error = self.error.or(self.main_error().map(ReportedError::Code));
         let phases = self.phases.into_iter().map(|phase| OutagePhase {

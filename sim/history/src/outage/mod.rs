@@ -9,6 +9,7 @@
 
 mod calls;
 mod cause;
+mod hindsight;
 mod interval;
 mod programs;
 mod readers;

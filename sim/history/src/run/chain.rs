@@ -3,7 +3,7 @@
 use reports::outage::is_most;
 use reports::{Cause, CauseKind, Setting};
 use wire::sans_io::{Instant, Nanos};
-use wire::timer::Timer;
+use wire::timer::{Timer, TimerSetting};
 use world::SimTime;
 
 use super::faults::{Fault, GRAVE};
@@ -28,6 +28,9 @@ struct SeenTimer {
     timer: Timer,
     /// The longest time for which it was seen to run. A response or a heartbeat starts a timer anew.
     longest_run: Nanos,
+    has_expired: bool,
+    /// True if its expiry would only have led to another attempt at the same obstacle.
+    is_futile: bool,
 }
 
 impl Chain {
@@ -80,14 +83,37 @@ impl Chain {
 
     /// Records that the last link holds until a timer expires.
     pub fn timed(mut self, timer: Timer, now: SimTime) -> Chain {
-        self.timers.push(SeenTimer { timer, longest_run: now.mono().since(timer.started) });
+        let longest_run = now.mono().since(timer.started);
+        self.timers.push(SeenTimer { timer, longest_run, has_expired: false, is_futile: false });
         self
+    }
+
+    /// Records whether the expiry of the last timer would change nothing at present.
+    pub fn futile_if(mut self, is_futile: bool) -> Chain {
+        if let Some(seen) = self.timers.last_mut() {
+            seen.is_futile = is_futile;
+        }
+        self
+    }
+
+    /// Records that the causes have held until a time.
+    pub fn run_timers(&mut self, until: SimTime) {
+        for seen in &mut self.timers {
+            seen.has_expired |= seen.timer.deadline <= until.mono();
+        }
+    }
+
+    pub fn expired_timers(&self) -> impl Iterator<Item = TimerSetting> {
+        self.timers.iter().filter(|seen| seen.has_expired).map(|seen| seen.timer.setting)
     }
 
     /// Takes the timers of a later look at the same causes.
     pub fn update_timers(&mut self, later: &Chain) {
         for (own, later) in self.timers.iter_mut().zip(&later.timers) {
-            *own = SeenTimer { longest_run: own.longest_run.max(later.longest_run), ..*later };
+            own.timer = later.timer;
+            own.longest_run = own.longest_run.max(later.longest_run);
+            own.has_expired |= later.has_expired;
+            own.is_futile &= later.is_futile;
         }
     }
 
@@ -96,7 +122,7 @@ impl Chain {
     }
 
     /// Returns true if its fault is in effect, and lets nothing through.
-    fn blocks(&self) -> bool {
+    pub fn blocks(&self) -> bool {
         !self.is_progress()
             && self
                 .links
@@ -111,11 +137,25 @@ impl Chain {
             || self.links.iter().any(|it| matches!(it.kind, Backoff | HalfOpen | IdleTimeout | MetadataAge))
     }
 
-    /// Returns true if the same causes have held the client up without a break since an `earlier` look at them.
-    pub fn has_held_since(&self, earlier: &Chain, now: SimTime) -> bool {
-        self.blocks()
-            && self.deadline() == earlier.deadline()
-            && self.deadline().is_none_or(|it| now.mono() <= it)
+    /// Returns true if no timer will end the wait, but only the repair of its fault.
+    pub fn awaits_repair(&self) -> bool {
+        use CauseKind::{BelowMinIsr, NoBroker, NoLeader, NoQuorum, OnlyReplica};
+        let is_lasting =
+            |link: &Cause| matches!(link.kind, BelowMinIsr | NoBroker | NoLeader | NoQuorum | OnlyReplica);
+        self.blocks() && self.timers.is_empty() && self.links.iter().any(is_lasting)
+    }
+
+    /// Returns true if its root still holds the client up, as opposed to the aftermath of a fault.
+    pub fn is_in_effect(&self) -> bool {
+        self.is_explained() && self.until == STILL_HOLDS && !self.is_progress()
+    }
+
+    /// Returns the time since which nothing has got through. Another fault can start a timer anew, or delay its effect.
+    pub fn blocks_since(&self) -> Option<SimTime> {
+        let Some(seen) = self.timers.first() else { return self.step_time().filter(|_| self.blocks()) };
+        let is_overdue = seen.longest_run > seen.timer.length();
+        let since = if is_overdue { SimTime::END } else { SimTime(seen.timer.started.0) };
+        self.blocks().then(|| self.step_time().map_or(since, |at| at.max(since)))
     }
 
     /// Of two obstacles, returns the second only if it outlasts the timer of the first: it has a later one, or waits for
@@ -130,18 +170,28 @@ impl Chain {
         Some(second().filter(outlasts).unwrap_or(first))
     }
 
-    /// Drops the settings of the timers that never came close to expiring, and so have not decided the wait. If the wait
-    /// still goes on at `open_at`, a timer that runs then may yet do so.
-    pub fn drop_idle_timers(&mut self, open_at: Option<SimTime>) {
+    /// Drops the timers that have not decided the wait, and that would not at half their length. Those of the settings
+    /// `expired` have. If the wait still goes on at `open_at`, a timer that runs then may yet do so.
+    pub fn drop_idle_timers(&mut self, expired: &[TimerSetting], open_at: Option<SimTime>) {
+        let is_needed = self.needs_its_timer();
+        self.retain_timers(|seen| {
+            let may_expire = open_at.is_some_and(|at| at.mono() < seen.timer.deadline);
+            let came_close = is_most(seen.longest_run.0, seen.timer.length().0);
+            let would_help = is_needed && !seen.is_futile;
+            (is_needed && may_expire) || (came_close && (would_help || expired.contains(&seen.timer.setting)))
+        });
+    }
+
+    pub fn drop_timers(&mut self) {
+        self.retain_timers(|_| false);
+    }
+
+    /// Removes the other timers and their settings. The root keeps its setting, because it has no other explanation.
+    fn retain_timers(&mut self, keeps: impl Fn(&SeenTimer) -> bool) {
         let root = self.links.len() - 1;
-        let open_at = open_at.filter(|_| self.needs_its_timer());
-        for SeenTimer { timer, longest_run } in &self.timers {
-            let may_expire = open_at.is_some_and(|at| at.mono() < timer.deadline);
-            if may_expire || is_most(longest_run.0, timer.length().0) {
-                continue;
-            }
+        for seen in self.timers.extract_if(.., |seen| !keeps(seen)) {
             for link in &mut self.links[..root] {
-                link.setting.take_if(|setting| setting.name == timer.setting.name());
+                link.setting.take_if(|setting| setting.name == seen.timer.setting.name());
             }
         }
     }
@@ -217,8 +267,11 @@ impl Chain {
 
     /// Returns true if two chains lead from the same condition to the same root.
     pub(crate) fn has_ends_of(&self, other: &Chain) -> bool {
-        let roots = self.links.last().zip(other.links.last());
-        self.links[0].is_like(&other.links[0]) && roots.is_some_and(|(own, other)| own.is_like(other))
+        self.links[0].is_like(&other.links[0]) && self.has_root_of(other)
+    }
+
+    pub(crate) fn has_root_of(&self, other: &Chain) -> bool {
+        self.links.last().zip(other.links.last()).is_some_and(|(own, other)| own.is_like(other))
     }
 
     /// Returns the chain whose fault has done the most harm, and of equal ones that which has lasted longer. Where

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::Peer;
 use scenario::ClusterId;
 use wire::ApiKey;
@@ -18,6 +19,8 @@ use super::{Fault, How, Period, RECENT, RunHistory, before};
 const MAX_EXPIRIES: usize = 1 << 14;
 /// The time that an election can take if no voter has reported a timer, as after a resignation or on Apache Kafka.
 const ELECTION_TIME: Nanos = Nanos::from_secs(10);
+/// The time in which a new coordinator loads its groups.
+const LOADING_TIME: Nanos = Nanos::from_millis(100);
 const MEMBER_REQUESTS: [ApiKey; 4] =
     [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat, ApiKey::JoinGroup, ApiKey::SyncGroup];
 
@@ -140,10 +143,28 @@ impl RunHistory {
             return end.or_else(|| Fault::behind(before(left, RECENT)..=left, pauses));
         };
 
-        // A new coordinator starts the session of a dead member anew.
+        // A new coordinator starts each session anew. A member that it has never heard from was silent from the start.
+        let silent_from = *expiry.silence().start();
+        let is_inherited =
+            self.has_become_coordinator(expiry.node, before(silent_from, LOADING_TIME)..=silent_from);
         let faults = self.faults_on_path(client, expiry.node, &MEMBER_REQUESTS);
-        end.filter(|it| it.from <= *expiry.silence().start())
-            .or_else(|| Fault::behind(expiry.silence(), faults))
+        let faults = faults.filter(|it| !is_inherited || it.from <= silent_from);
+        let fault =
+            end.filter(|it| it.from <= silent_from).or_else(|| Fault::behind(expiry.silence(), faults));
+
+        // A client that has been asked to stop sends heartbeats until it has closed.
+        fault.filter(|it| {
+            it.proc != client || it.how != How::Stopped || self.process(client).has_exited_in(it.from..=left)
+        })
+    }
+
+    fn has_become_coordinator(&self, node: ProcId, period: Period) -> bool {
+        let Some((cluster, id)) = self.process(node).node else { return false };
+        let partitions =
+            self.leaders.iter().filter(|((own, at, _), _)| *own == cluster && *at.topic == *GROUP_TOPIC);
+        partitions
+            .flat_map(|(_, leaders)| &leaders.terms)
+            .any(|term| term.broker == id && period.contains(&term.at))
     }
 
     fn is_in(&self, cluster: ClusterId, node: ProcId) -> bool {

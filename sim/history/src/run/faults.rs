@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
+use reports::outage::is_most;
 use reports::{Cause, CauseKind};
 use wire::ApiKey;
 use wire::sans_io::Nanos;
@@ -152,7 +153,11 @@ impl Fault {
         let fails_at_once = |it: &Fault| it.ends_process() || matches!(it.how, How::Intercepted(_));
         let able =
             faults.filter(|it| it.overlaps(&wait) && (fails_at_once(it) || it.delay_in(&wait) >= needed));
-        able.max_by_key(|it| (it.delay_in(&wait), Reverse(it.from)))
+        // The delay of a slow link or disk is only an upper bound.
+        let is_certain = |it: &Fault| {
+            it.delay == BLOCKS && is_most(it.delay_in(&wait).0, wait.end().since(*wait.start()).0)
+        };
+        able.max_by_key(|it| (is_certain(it), it.delay_in(&wait), Reverse(it.from)))
     }
 }
 

@@ -216,11 +216,14 @@ impl Diagnosis<'_> {
         let reason = self.broken(client.proc, connection).or_else(|| {
             let node = self.node_behind(client.proc, connection)?;
             // A fault that had ended before a request was sent does not hold it up.
-            let since = connection.timeout.map_or(client.since, |it| before(SimTime(it.started.0), SETTLING));
-            self.disturbed_since(client.proc, node, since).or_else(|| match connection.is_ready {
+            let timer = connection.timeout.or(connection.backoff.filter(|it| self.is_long_pause(it)));
+            let since = timer.map_or(client.since, |it| before(SimTime(it.started.0), SETTLING));
+            let past = self.disturbed_since(client.proc, node, since);
+            let slow = || match connection.is_ready {
                 true => self.delayed_frame(client.proc, node),
                 false => connection.timeout.and(self.slow_network(client.proc, node)),
-            })
+            };
+            past.clone().filter(Chain::is_grave).or_else(slow).or(past)
         })?;
         Some(self.connection_wait(client.proc, connection)?.because(reason))
     }
@@ -252,8 +255,12 @@ impl Diagnosis<'_> {
         let backoff = connection
             .backoff
             .filter(|it| self.is_long_pause(it) && self.broken(client, connection).is_none());
+
+        let is_unfenced = |node: ProcId| Some(!self.image()?.broker(self.past(node).node?.1)?.fenced);
+        let keeps_its_role = self.node_behind(client, connection).and_then(is_unfenced) == Some(true);
+        let retries_there = timeout.is_some() && keeps_its_role && !is_for_any_broker;
         Some(match timeout.or(backoff) {
-            Some(timer) => self.client_timer(chain, client, timer),
+            Some(timer) => self.client_timer(chain, client, timer).futile_if(retries_there),
             None => chain,
         })
     }
@@ -280,8 +287,9 @@ impl Diagnosis<'_> {
             format!("{name} does not know yet that {} leads {partition}", self.node_name(state.leader));
         let is_ahead = cached.is_some_and(|partition| partition.leader_epoch > state.leader_epoch);
         let former = || self.former_leader(at, self.node_proc(known?)?, "leader");
-        // A request that times out makes the client ask for metadata.
-        let is_asking = connection.is_some_and(|it| it.timeout.is_some()) && waiting.is_some();
+        // A request that times out makes the client ask for metadata, and so does its next attempt to connect.
+        let is_asking =
+            connection.is_some_and(|it| it.timeout.is_some() || !it.is_ready) && waiting.is_some();
         let refresh = || self.next_refresh(client, || former().or_else(|| self.past_fault(client, at)));
         let reason = (self.isolated(client))
             .or_else(|| (!is_asking).then(refresh)?)

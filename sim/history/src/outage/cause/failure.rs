@@ -45,7 +45,14 @@ impl Diagnosis<'_> {
 
     /// Explains a call in which a client's application was held up at some time since `since`.
     pub(super) fn blocked_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
-        self.past(proc).blocked.as_ref().filter(|(at, _)| *at >= since).map(|(_, chain)| chain.clone())
+        self.past(proc).blocked.as_ref().filter(|it| it.at >= since).map(|it| it.chain.clone())
+    }
+
+    /// Like [`Diagnosis::blocked_since`], as the reason for a timeout. If faults have held the application up in turn,
+    /// only a proof can tell which of them was needed, so the chain is unexplained.
+    pub(super) fn blocked_by_one_fault(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
+        let chain = self.blocked_since(proc, since)?;
+        Some(if self.past(proc).blocked.as_ref()?.has_several_faults { Chain::unknown() } else { chain })
     }
 
     /// Returns the error of a batch if a later call of its producer has failed with a mere `KafkaException`.

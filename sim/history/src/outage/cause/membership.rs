@@ -151,7 +151,16 @@ impl Diagnosis<'_> {
             .or_else(|| fault.map(|it| self.interruption(it.proc, it)).filter(Chain::is_explained))
             .or_else(|| self.exceeded_poll_interval(proc, change.at))
             .or_else(|| self.asked_to_stop(proc).filter(|_| self.client_of(proc).is_none()))
-            .or_else(|| self.blocked_since(proc, before(change.at, REBALANCE_TIME)))
+            .or_else(|| {
+                let since = before(change.at, REBALANCE_TIME);
+                match expiry {
+                    Some(_) => self.blocked_since(proc, since),
+                    None => Some(
+                        self.poll_interval(proc)?
+                            .perhaps_because(Some(self.blocked_by_one_fault(proc, since)?)),
+                    ),
+                }
+            })
             .or_else(|| {
                 // A new coordinator starts each session anew, and the member may not have found it in time.
                 let since = before(*expiry?.silence().start(), RECENT);
@@ -163,6 +172,17 @@ impl Diagnosis<'_> {
         let name = self.name(proc);
         let text = format!("{name} is out of the group: {}", change.reason.as_deref().unwrap_or_default());
         Some(Chain::new(CauseKind::MemberLeft, text).about(name).because(reason))
+    }
+
+    fn poll_interval(&self, proc: ProcId) -> Option<Chain> {
+        let name = self.name(proc);
+        let limit = self.client_duration(proc, "max.poll.interval.ms")?;
+        let text = format!("{name} leaves its group whenever it does not poll for {}", span(limit));
+        Some(
+            Chain::new(CauseKind::PollInterval, text)
+                .about(name)
+                .setting(self.client_setting(proc, "max.poll.interval.ms")),
+        )
     }
 
     /// Explains a member whose poll, in progress at `at` or just before, takes longer than it may.
@@ -181,10 +201,7 @@ impl Diagnosis<'_> {
             transaction.map(|((records, each), (_, from))| (*from, Nanos(each.0 * records as u64), records));
         let (_, took, records) =
             polls.chain(transaction).find(|(from, took, _)| is_excessive(*from, *took))?;
-        let text = format!("{name} leaves its group whenever it does not poll for {}", span(limit));
-        let chain = Chain::new(CauseKind::PollInterval, text)
-            .about(name)
-            .setting(self.client_setting(proc, "max.poll.interval.ms"));
+        let chain = self.poll_interval(proc)?;
         let each = self.processing_time(proc)?;
         Some(chain.because(self.poisoned_poll(proc, took, records).unwrap_or_else(|| {
             let text = format!(

@@ -291,7 +291,9 @@ impl<'a> Diagnosis<'a> {
             (false, _) => (CauseKind::FollowerLag, "is out of the ISR, but still counts as caught up"),
         };
         let chain = Chain::new(kind, format!("{waits}, which {text}")).about(&name);
-        Some(self.node_timer(chain, timer).because_of(reason))
+        // Below the minimum, the high watermark stands still without the follower too.
+        let is_futile = replica.isr.len() <= replica.effective_min_isr && replica.isr.contains(&follower.id);
+        Some(self.node_timer(chain, timer).futile_if(is_futile).because_of(reason))
     }
 
     /// Explains a follower that cannot fetch at all.
@@ -336,8 +338,8 @@ impl<'a> Diagnosis<'a> {
         let proc = self.node_proc(follower.id)?;
         let slow = self
             .slow_disk(proc)
-            .or_else(|| self.slow_disk(leader))
-            .or_else(|| self.slow_network(proc, leader));
+            .or_else(|| self.slow_network(proc, leader))
+            .or_else(|| self.slow_disk(leader));
         slow.or_else(|| self.throttled_replica(at, leader, proc)).or_else(|| self.busy_node(proc)).or_else(
             || {
                 let since = follower.last_caught_up_at.map_or(self.aftermath(), |at| SimTime(at.0));

@@ -8,7 +8,7 @@ use reports::{CauseKind, Setting};
 use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
-use world::{ProcId, SimTime};
+use world::{ProcId, ProcState, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, RECENT};
@@ -95,8 +95,12 @@ impl<'a> Diagnosis<'a> {
         // The request may have gone to a former leader, and waits for its timeout.
         let past = || {
             let brokers: SortedSet<ProcId> = partitions.iter().flat_map(|at| self.replicas_of(at)).collect();
-            self.out_of_touch(coordinator, brokers.iter().copied(), self.aftermath())
-                .or_else(|| brokers.iter().find_map(|broker| self.slow_network(coordinator, *broker)))
+            let slow = brokers.iter().find_map(|broker| self.slow_network(coordinator, *broker));
+            Chain::gravest(
+                self.out_of_touch(coordinator, brokers.iter().copied(), self.aftermath())
+                    .into_iter()
+                    .chain(slow),
+            )
         };
         let text =
             format!("the transaction of {id} is in {}, and its markers are not all written", state.name());
@@ -197,7 +201,10 @@ impl<'a> Diagnosis<'a> {
         let Some((began, proc)) = user.or_else(|| Some((self.aftermath(), self.world.proc(id)?))) else {
             return self.uncommitted_partition(id).or_else(|| self.mirror_transaction(id));
         };
-        let Some(gone) = self.not_running(proc).or_else(|| self.interrupted_since(proc, began)) else {
+        // A client that has been asked to stop still ends its transaction.
+        let is_closing = self.world.state(proc) == ProcState::Stopping;
+        let interruption = || self.interrupted_since(proc, began).filter(|_| !is_closing);
+        let Some(gone) = self.not_running(proc).or_else(interruption) else {
             return (self.not_polling(proc, began))
                 .or_else(|| self.uncommitted_partition(id))
                 .or_else(|| self.forgotten_transaction(proc))
@@ -333,7 +340,7 @@ impl<'a> Diagnosis<'a> {
             chain.perhaps_because(
                 reason
                     .or_else(|| self.intercepted(proc, began))
-                    .or_else(|| self.blocked_since(proc, began))
+                    .or_else(|| self.blocked_by_one_fault(proc, began))
                     .or_else(|| Chain::gravest(brokers)),
             ),
         )
