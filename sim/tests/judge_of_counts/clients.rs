@@ -52,6 +52,8 @@ pub struct Clients {
     pub first_positions: BTreeMap<(String, TopicPartition), SimTime>,
     /// In order.
     pub positions: Vec<Position>,
+    /// The instance of each client to which a partition was last assigned.
+    owners: BTreeMap<(String, TopicPartition), String>,
     /// The highest position that the mirror has ever had on its source, in any topic of that name.
     pub mirror_positions: BTreeMap<TopicPartition, i64>,
 }
@@ -88,6 +90,11 @@ impl Clients {
                 self.add_position(logs, process, partition, *to);
                 self.first_positions.entry((process.to_owned(), partition.clone())).or_insert(world.now());
             }
+            ClientEvent::PartitionsAssigned { partitions, .. } => {
+                for partition in partitions.iter() {
+                    self.owners.insert((client_of(process), partition.clone()), process.to_owned());
+                }
+            }
             ClientEvent::Polled(polled) => self.on_poll(logs, process, polled),
             ClientEvent::Mirror(event) => self.on_mirror_event(world, logs, process, &event.kind),
             _ => {}
@@ -103,6 +110,11 @@ impl Clients {
     }
 
     fn add_position(&mut self, logs: &Logs, process: &str, partition: &TopicPartition, offset: i64) {
+        // An expelled member can poll until it learns of that. The group goes on where the new owner is.
+        if self.owners.get(&(client_of(process), partition.clone())).is_some_and(|owner| owner != process) {
+            return;
+        }
+
         self.positions.push(Position {
             process: process.to_owned(),
             partition: partition.clone(),
@@ -150,6 +162,11 @@ impl Clients {
         let highest = self.mirror_positions.entry(source.clone()).or_default();
         *highest = position.max(*highest);
     }
+}
+
+/// Returns `app` for its instance `app.2`.
+fn client_of(process: &str) -> String {
+    process.split('.').next().unwrap().to_owned()
 }
 
 /// Returns the record that the acknowledging broker has at an offset, or had there last.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use broker_core::event::Event;
+use broker_core::event::{BatchMark, Event};
 use bytes::Bytes;
 use client::TopicEpoch;
 use codecs::StdCodecs;
@@ -19,6 +19,9 @@ pub type RecordId = usize;
 
 /// A topic's id and the number of a partition. A topic that is created again has another id.
 type PartitionId = (Uuid, i32);
+
+/// A record's partition, offset and leader epoch.
+type Identity = (PartitionId, i64, i32);
 
 /// A record in a log. Two of them are the same if they have the same topic id, partition, offset and leader epoch.
 pub struct Stored {
@@ -57,6 +60,39 @@ pub struct Stored {
 }
 
 impl Stored {
+    /// Returns a data record without contents, which is in no log yet.
+    fn new(
+        partition: &TopicPartition,
+        identity: Identity,
+        transaction_of: Option<i64>,
+        crc: u32,
+        now: SimTime,
+    ) -> Stored {
+        let ((topic_id, _), offset, leader_epoch) = identity;
+        Stored {
+            partition: partition.clone(),
+            topic_id,
+            offset,
+            leader_epoch,
+            value: String::new(),
+            key: None,
+            transaction_of,
+            marker: None,
+            visibility: if transaction_of.is_some() { Visibility::Open } else { Visibility::Committed },
+            crc,
+            nodes: BTreeSet::new(),
+            fate: Fate::Lost,
+            left_at: None,
+            written_at: now,
+            is_repeat: false,
+            is_disowned: false,
+            was_removed: false,
+            was_compacted: false,
+            has_left_open: false,
+            is_in_hole: false,
+        }
+    }
+
     pub fn partition_id(&self) -> PartitionId {
         (self.topic_id, self.partition.partition)
     }
@@ -110,7 +146,7 @@ struct Leader {
 pub struct Logs {
     /// In the order in which they were first written.
     pub records: Vec<Stored>,
-    ids: BTreeMap<(PartitionId, i64, i32), RecordId>,
+    ids: BTreeMap<Identity, RecordId>,
     replicas: BTreeMap<(ProcId, PartitionId), Replica>,
     leaders: BTreeMap<PartitionId, Leader>,
     /// With the time of the deletion.
@@ -119,8 +155,6 @@ pub struct Logs {
     deleted_names: BTreeMap<String, SimTime>,
     /// The topic of each record that a leader has appended in the very step in which it deleted that topic's files.
     pub unreadable: Vec<String>,
-    /// The same for each record whose segment has expired in that step, as after a long pause.
-    pub expired_at_once: Vec<String>,
     now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
@@ -141,21 +175,15 @@ impl Logs {
                 self.on_expiry(node, partition, *from..*to);
             }
             (
-                Event::RecordsAppended { base_offset, log_end_offset, as_leader: true, .. },
+                Event::RecordsAppended { base_offset, log_end_offset, as_leader: true, batches, .. },
                 Some(partition),
             ) => {
-                self.read_replica(world, node, partition);
+                self.read_replica_after(world, node, partition, batches);
                 let log =
                     world.node_view(node).and_then(|view| view.log(&partition.topic, partition.partition));
                 if log.is_none() {
                     self.unreadable
                         .extend((*base_offset..*log_end_offset).map(|_| partition.topic.to_string()));
-                }
-                for offset in *base_offset..log.map_or(0, |log| log.start).min(*log_end_offset) {
-                    let mut new = self.records.iter().filter(|it| it.written_at == self.now);
-                    if !new.any(|it| it.offset == offset && it.partition == *partition) {
-                        self.expired_at_once.push(partition.topic.to_string());
-                    }
                 }
             }
             (Event::LogOpened { .. }, Some(partition)) => {
@@ -276,7 +304,9 @@ impl Logs {
         value: &str,
     ) -> RecordId {
         let identity = ((epoch.topic_id, partition.partition), offset, epoch.leader_epoch);
-        let id = self.ids.get(&identity).copied().filter(|id| self.records[*id].value == value);
+        let has_value =
+            |id: &RecordId| self.records[*id].value == value || self.records[*id].value == unseen_value(*id);
+        let id = self.ids.get(&identity).copied().filter(has_value);
         id.unwrap_or_else(|| panic!("a consumer has got {value} as {identity:?}, which no disk has had"))
     }
 
@@ -315,6 +345,16 @@ impl Logs {
     }
 
     fn read_replica(&mut self, world: &World, node: ProcId, partition: &TopicPartition) {
+        self.read_replica_after(world, node, partition, &[]);
+    }
+
+    fn read_replica_after(
+        &mut self,
+        world: &World,
+        node: ProcId,
+        partition: &TopicPartition,
+        appended: &[BatchMark],
+    ) {
         let Some(view) = world.node_view(node) else {
             return;
         };
@@ -336,6 +376,9 @@ impl Logs {
         let known = self.records.len();
         replica.decoded.extend(self.decode(node, partition, topic_id, &bytes[replica.bytes.len()..]));
         // A leader may append a record and delete it in one step.
+        for batch in appended.iter().filter(|batch| batch.last_offset < log.start) {
+            self.add_unseen(node, partition, topic_id, batch);
+        }
         replica.log.extend(known..self.records.len());
         if let Some(leader) = self.leaders.get_mut(&partition_id).filter(|leader| leader.node == node) {
             leader.log.extend((known..self.records.len()).filter(|id| self.records[*id].offset < log.start));
@@ -483,6 +526,29 @@ impl Logs {
         self.leaders.insert(partition_id, leader);
     }
 
+    /// Adds the data records of a batch whose segment is gone in the step of its append, as when it expires after a long
+    /// pause. The event shows all but their contents.
+    fn add_unseen(&mut self, node: ProcId, partition: &TopicPartition, topic_id: Uuid, batch: &BatchMark) {
+        let is_marker = batch.producer_id >= 0 && batch.sequence < 0;
+        if is_marker {
+            return;
+        }
+
+        let transaction_of =
+            self.records.iter().filter_map(|it| it.transaction_of).find(|id| *id == batch.producer_id);
+        for offset in batch.base_offset..=batch.last_offset {
+            let identity = ((topic_id, partition.partition), offset, batch.epoch);
+            let id = *self.ids.entry(identity).or_insert(self.records.len());
+            if id == self.records.len() {
+                self.records.push(Stored {
+                    value: unseen_value(id),
+                    nodes: BTreeSet::from([node]),
+                    ..Stored::new(partition, identity, transaction_of, batch.crc, self.now)
+                });
+            }
+        }
+    }
+
     /// Returns the records of some batches, and adds those that are new.
     fn decode(
         &mut self,
@@ -506,32 +572,16 @@ impl Logs {
                             ControlRecord::Commit(_) => Visibility::Committed,
                             _ => Visibility::Aborted,
                         });
+                    let transaction_of = header.is_transactional().then_some(header.producer_id);
                     self.records.push(Stored {
-                        partition: partition.clone(),
-                        topic_id,
-                        offset: record.offset,
-                        leader_epoch: header.partition_leader_epoch,
                         value: value.clone(),
                         key: record.key.filter(|_| marker.is_none()).map(<[u8]>::to_vec),
-                        transaction_of: header.is_transactional().then_some(header.producer_id),
                         marker,
-                        visibility: if header.is_transactional() {
-                            Visibility::Open
-                        } else {
-                            Visibility::Committed
-                        },
-                        crc: header.crc,
-                        nodes: BTreeSet::new(),
-                        fate: Fate::Lost,
-                        left_at: None,
-                        written_at: self.now,
-                        is_repeat: false,
-                        is_disowned: false,
-                        was_removed: false,
-                        was_compacted: false,
-                        has_left_open: false,
-                        is_in_hole: false,
+                        ..Stored::new(partition, identity, transaction_of, header.crc, self.now)
                     });
+                } else if self.records[id].value == unseen_value(id) {
+                    // A follower has fetched it in time, or a power loss has brought its segment back.
+                    self.records[id].value.clone_from(&value);
                 }
                 assert_eq!(self.records[id].value, value, "two records are {identity:?}");
                 self.records[id].nodes.insert(node);
@@ -540,6 +590,11 @@ impl Logs {
         }
         found
     }
+}
+
+/// Stands for the value of a record that no file has shown, and equals no other value.
+fn unseen_value(id: RecordId) -> String {
+    format!("unseen-{id}")
 }
 
 /// Returns true for the topics of Kafka's coordinators and of MirrorMaker itself.

@@ -95,3 +95,15 @@ fn a_deposed_leader_may_acknowledge_a_later_message_at_a_lower_offset() {
 fn a_send_that_fails_without_a_partition_continues_the_outages_of_its_topic() {
     assert_accepted(&[waiting(112), waiting(404), waiting(410)]);
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn an_acknowledged_record_may_expire_in_the_step_of_its_append() {
+    assert_accepted(&[waiting(1_014)]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn the_poll_of_an_expelled_member_does_not_move_its_group_back() {
+    assert_accepted(&[waiting(2_037)]);
+}

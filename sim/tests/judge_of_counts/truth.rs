@@ -174,13 +174,6 @@ impl Truth {
 
         let logs = evidence.logs;
         let reader = format!("group {} of {}", group.name, group.topic);
-        for _ in logs.expired_at_once.iter().filter(|topic| *topic == group.topic) {
-            let doubt = Some(Doubt::AppendedAndDeleted);
-            self.add("ledger.unread.expired", &reader, doubt);
-            self.add("ledger.missed", &reader, doubt);
-            self.add("group.missed", group.name, doubt);
-        }
-
         let committed = evidence.committed.get(group.name);
         let is_being_processed = |id: RecordId| {
             evidence.clients.unfinished.iter().any(|it| it.record == id && is_member(&it.process))
