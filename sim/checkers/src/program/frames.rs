@@ -67,6 +67,8 @@ pub enum Request {
     },
     /// SyncGroup or ConsumerGroupHeartbeat for a group. The response may have an assignment.
     Sync(Arc<str>),
+    /// A heartbeat of the classic protocol.
+    Heartbeat(Arc<str>),
     Leave(Arc<str>),
     /// The topics that it names.
     Metadata(Vec<Arc<str>>),
@@ -103,6 +105,7 @@ pub enum Response {
     /// The committed offsets that were found; -1 if there is none.
     OffsetFetch(Vec<(TopicPartition, i64)>),
     EndTxn(ErrorCode),
+    Heartbeat(ErrorCode),
     /// The member's whole assignment.
     Assignment(Vec<TopicPartition>),
     /// The number of partitions of each topic that has no error.
@@ -188,6 +191,7 @@ impl Decoder {
             | EndTxn
             | JoinGroup
             | SyncGroup
+            | Heartbeat
             | Metadata
             | LeaveGroup
             | ShareFetch
@@ -277,6 +281,7 @@ impl Decoder {
                 Request::Metadata(names.map(Arc::from).collect())
             }
             AnyRequest::SyncGroup(request) => Request::Sync((*request.group_id).into()),
+            AnyRequest::Heartbeat(request) => Request::Heartbeat((*request.group_id).into()),
             AnyRequest::LeaveGroup(request) => Request::Leave((*request.group_id).into()),
             AnyRequest::JoinGroup(request) => Request::Join {
                 group: (*request.group_id).into(),
@@ -385,6 +390,7 @@ impl Decoder {
             AnyResponse::ShareFetch(response) => Response::Share(self.share_fetched(&response)),
             AnyResponse::ShareAcknowledge(response) => Response::Share(self.share_acknowledged(&response)),
             AnyResponse::OffsetFetch(response) => Response::OffsetFetch(self.committed_offsets(&response)),
+            AnyResponse::Heartbeat(response) => Response::Heartbeat(response.error_code.into()),
             AnyResponse::EndTxn(response) => Response::EndTxn(response.error_code.into()),
             AnyResponse::SyncGroup(response) if response.error_code == 0 => {
                 let decoded = decode_versioned_or_later::<ConsumerProtocolAssignment>(&response.assignment);

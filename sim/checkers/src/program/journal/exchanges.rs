@@ -42,6 +42,7 @@ enum Awaits {
         offsets: Vec<(TopicPartition, i64)>,
     },
     OffsetFetch(Arc<str>),
+    Heartbeat(Arc<str>),
     /// An assignment in this group.
     Assignment(Arc<str>),
     EndTxn {
@@ -176,6 +177,7 @@ impl Journal {
                 shared.effects.traffic.push(Traffic::Named(topics));
                 Awaits::Other
             }
+            Request::Heartbeat(group) => Awaits::Heartbeat(group),
             Request::Sync(group) => Awaits::Assignment(group),
             Request::Leave(group) if self.stopped_at.is_none() => {
                 self.on_leave(shared, act, group);
@@ -259,6 +261,13 @@ impl Journal {
             (Awaits::Commit { indexes, group, offsets }, Response::Commit(errors)) => {
                 self.input.on_committed(act, &indexes, &errors);
                 shared.commits.on_response(&self.runs[act.run].process, exchange, &group, &offsets, &errors);
+                shared
+                    .effects
+                    .traffic
+                    .extend(errors.iter().find_map(|(_, error)| Traffic::membership(&group, *error)));
+            }
+            (Awaits::Heartbeat(group), Response::Heartbeat(error)) => {
+                shared.effects.traffic.extend(Traffic::membership(&group, error));
             }
             (Awaits::EndTxn { transaction, commit }, Response::EndTxn(error)) => {
                 self.output.on_end_answer(shared, transaction, commit, error);

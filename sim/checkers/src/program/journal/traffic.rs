@@ -37,6 +37,11 @@ pub enum Traffic {
         group: Arc<str>,
         partitions: Vec<TopicPartition>,
     },
+    /// The response to a heartbeat or a commit has told a consumer whether it must join its group again.
+    Membership {
+        group: Arc<str>,
+        must_rejoin: bool,
+    },
     /// A consumer has left its group on purpose, and the process goes on.
     Left(Arc<str>),
     Fetching(SentFetch),
@@ -111,6 +116,15 @@ impl Traffic {
             offsets: data.offsets(),
         });
         Traffic::Fetched { conn, partitions: answers.collect() }
+    }
+
+    /// Returns what the error of a heartbeat or a commit says about the consumer's membership, if anything.
+    pub(super) fn membership(group: &Arc<str>, error: ErrorCode) -> Option<Traffic> {
+        let must_rejoin = matches!(
+            error,
+            ErrorCode::REBALANCE_IN_PROGRESS | ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION
+        );
+        (must_rejoin || !error.is_error()).then(|| Traffic::Membership { group: group.clone(), must_rejoin })
     }
 
     /// Returns `HeldUp` if a request that was open for this long may have kept messages in the client.

@@ -43,6 +43,8 @@ struct GroupMember {
     owned: BTreeSet<TopicPartition>,
     has_subscribed: bool,
     is_joining: bool,
+    /// A library gives up its partitions as soon as it is told this, and may send its JoinGroup much later.
+    must_rejoin: bool,
     /// If the process exits right after this, its messages go on waiting for its restart.
     left_at: Option<SimTime>,
 }
@@ -92,12 +94,19 @@ impl Fetches {
             Traffic::Assigned { group, partitions } => {
                 let member = self.member(readers, now, group);
                 member.is_joining = false;
+                member.must_rejoin = false;
                 for partition in
                     std::mem::take(&mut member.owned).iter().filter(|it| !partitions.contains(it))
                 {
                     readers.revoke(member.id, now, partition);
                 }
                 partitions.iter().for_each(|partition| member.assign(readers, now, partition));
+            }
+            Traffic::Membership { group, must_rejoin } => {
+                // A consumer that assigns its partitions itself can commit for a group without being a member.
+                if let Some(member) = self.groups.get_mut(group) {
+                    member.must_rejoin = *must_rejoin;
+                }
             }
             Traffic::Left(group) => self.member(readers, now, group).left_at = Some(now),
             Traffic::Fetching(fetch) => self.on_fetch(readers, now, fetch),
@@ -153,8 +162,10 @@ impl Fetches {
     fn on_answer(&mut self, readers: &mut Readers, now: SimTime, answer: &FetchAnswer) {
         if let Some(offsets) = &answer.offsets {
             // In a rebalance, a library may discard what arrives. If it does not, its next Fetch ends the waits.
-            let is_joining = |id: &MemberId| self.groups.values().any(|it| it.id == *id && it.is_joining);
-            for member in self.readers_of(&answer.partition).filter(|id| !is_joining(id)) {
+            let is_rebalancing = |id: &MemberId| {
+                self.groups.values().any(|it| it.id == *id && (it.is_joining || it.must_rejoin))
+            };
+            for member in self.readers_of(&answer.partition).filter(|id| !is_rebalancing(id)) {
                 readers.receive(member, now, &answer.partition, offsets.clone());
             }
         }
@@ -215,6 +226,7 @@ impl Fetches {
             owned: BTreeSet::new(),
             has_subscribed: false,
             is_joining: false,
+            must_rejoin: false,
             left_at: None,
         })
     }
