@@ -10,6 +10,7 @@ class Ruling(Enum):
     # The others are the reasons why a claim is undecidable.
     SECOND_FAULT_SUFFICES = "a second fault suffices alone, and without it the claim is confirmed"
     SECOND_FAULT_HIDES = "a second fault hides the setting, and without it the claim is confirmed"
+    SECOND_TIMER_HIDES = "another timer takes over, and with short timers the claim is confirmed"
     ABSORBED = "a lesser part of the outage grows with the setting, but the whole does not move"
     UNENDED = "this part moves with the setting, but the outage lasts until the end of the run anyway"
     NOISE = "other network latencies move the outage as much"

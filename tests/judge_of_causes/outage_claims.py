@@ -5,6 +5,7 @@ effect must also exceed that of other network latencies.
 """
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 import setting_changes
 from draws import Json
@@ -69,7 +70,7 @@ class Trial:
             return Ruling.CONFIRMED
 
         gain = max(before.seconds - after.seconds, before.longest_wait_seconds - after.longest_wait_seconds)
-        return self.weigh(gain, self.wait.seconds, without)
+        return self.weigh(gain, self.wait.seconds, Variation(without))
 
     def judge_setting(self, name: str, value: str) -> Ruling:
         scenario = self.experiments.draw.scenario
@@ -79,27 +80,36 @@ class Trial:
             self.evidence.append(f"the chain says {name}={value}, but the scenario has another value")
             return Ruling.REFUTED
 
-        ruling = self.change(name, value, frozenset())
+        ruling = self.change(name, value, Variation())
         if ruling is not Ruling.REFUTED:
             return ruling
 
         for others in self.experiments.other_faults(self.wait.step(), self.outage["to_seconds"]):
-            is_still_claimed = seconds_blamed_on(name, self.outage, self.experiments.run(Variation(others))) > 0
-            if is_still_claimed and self.change(name, value, others) is Ruling.CONFIRMED:
+            if self.is_confirmed_in(Variation(others), name, value):
                 return Ruling.SECOND_FAULT_HIDES
+
+        # With the other timers shortened, any timer would become the bottleneck. So this is no test for a timer.
+        short_timers = Variation(settings=setting_changes.short_timers(scenario))
+        if not name.endswith(".ms") and self.is_confirmed_in(short_timers, name, value):
+            return Ruling.SECOND_TIMER_HIDES
         return self.refute()
 
-    def change(self, name: str, value: str, without: frozenset[int]) -> Ruling:
+    def is_confirmed_in(self, base: Variation, name: str, value: str) -> bool:
+        is_still_claimed = seconds_blamed_on(name, self.outage, self.experiments.run(base)) > 0
+        return is_still_claimed and self.change(name, value, base) is Ruling.CONFIRMED
+
+    def change(self, name: str, value: str, base: Variation) -> Ruling:
         """Tries other values until one moves the outage."""
         scenario = self.experiments.draw.scenario
         places = setting_changes.places(scenario, name, self.wait)
-        unchanged = self.experiments.run(Variation(without))
+        unchanged = self.experiments.run(base)
         before = extent(self.outage, unchanged)
         rulings = set()
 
         for other in setting_changes.other_values(name, value, self.wait):
+            settings = base.settings + setting_changes.assignments(scenario, places, name, other)
             try:
-                changed = self.experiments.run(Variation(without, setting_changes.assignments(scenario, places, name, other)))
+                changed = self.experiments.run(replace(base, settings=settings))
             except Refused as refusal:
                 if "unknown broker setting" in str(refusal):
                     raise RuntimeError(f"a chain names {name}; add its place to setting_changes.py") from refusal
@@ -109,12 +119,12 @@ class Trial:
                 continue
 
             after = extent(self.outage, changed)
-            self.evidence.append(f"{name}={other}{f' without steps {sorted(without)}' if without else ''}: {after}")
+            self.evidence.append(f"{name}={other}{describe(base)}: {after}")
             if not counterparts(self.outage, changed) or is_fewer(*sorted([before.unsuccessful, after.unsuccessful])):
                 return Ruling.CONFIRMED
 
             predicted = abs(int(other) - int(value)) / 1000 if name.endswith(".ms") else self.wait.seconds
-            ruling = self.weigh(distance(before, after), predicted, without)
+            ruling = self.weigh(distance(before, after), predicted, base)
             if ruling is Ruling.CONFIRMED:
                 return ruling
             rulings.add(ruling)
@@ -130,14 +140,14 @@ class Trial:
         by_priority = (Ruling.NOISE, Ruling.ABSORBED, Ruling.UNENDED, Ruling.REFUTED)
         return next((it for it in by_priority if it in rulings), Ruling.UNCHANGEABLE)
 
-    def weigh(self, effect_seconds: float, predicted_seconds: float, without: frozenset[int]) -> Ruling:
+    def weigh(self, effect_seconds: float, predicted_seconds: float, base: Variation) -> Ruling:
         if effect_seconds < self.least_effect(predicted_seconds):
             return Ruling.REFUTED
         if effect_seconds >= CLEAR_SECONDS:
             return Ruling.CONFIRMED
 
-        before = extent(self.outage, self.experiments.run(Variation(without)))
-        controls = [self.experiments.run(Variation(without, latencies=draw)) for draw in LATENCY_DRAWS]
+        before = extent(self.outage, self.experiments.run(base))
+        controls = [self.experiments.run(replace(base, latencies=draw)) for draw in LATENCY_DRAWS]
         noise = max(distance(before, extent(self.outage, control)) for control in controls)
         return Ruling.CONFIRMED if effect_seconds > noise + MIN_SECONDS / 2 else Ruling.NOISE
 
@@ -148,6 +158,12 @@ class Trial:
     def refute(self) -> Ruling:
         is_measurable = self.wait.is_main or self.wait.seconds >= 2 * MIN_SECONDS
         return Ruling.REFUTED if is_measurable else Ruling.TOO_SHORT
+
+
+def describe(base: Variation) -> str:
+    if base.without:
+        return f" without steps {sorted(base.without)}"
+    return " with short timers" if base.settings else ""
 
 
 def is_fewer(count: int, original: int) -> bool:

@@ -36,6 +36,25 @@ LIMITS = {
     "group.consumer.heartbeat.interval.ms": "group.consumer.{}.heartbeat.interval.ms",
 }
 
+# The timers that decide how soon a client finds a new leader.
+SHORT_NODE_TIMERS = {"broker.session.timeout.ms": 4000}
+SHORT_CLIENT_TIMERS = {
+    "request.timeout.ms": 2000,
+    "socket.connection.setup.timeout.ms": 1000,
+    "socket.connection.setup.timeout.max.ms": 1000,
+    "reconnect.backoff.max.ms": 500,
+    "retry.backoff.max.ms": 500,
+    "metadata.max.age.ms": 2000,
+}
+
+
+def short_timers(scenario: Json) -> tuple[str, ...]:
+    """Returns the arguments of `--set` that make a failover quick."""
+    changes = [f"/cluster/config/{name}={value}" for name, value in SHORT_NODE_TIMERS.items()]
+    for client, (kind,) in scenario["clients"].items():
+        changes += [f"/clients/{client}/{kind}/config/{name}={value}" for name, value in SHORT_CLIENT_TIMERS.items()]
+    return tuple(changes)
+
 
 def named_setting(cause: Json) -> tuple[str, str]:
     """Returns the name under which a scenario can change the setting of a cause, and its value."""
