@@ -91,3 +91,45 @@ fn the_film_blames_the_fault_during_the_session_that_has_expired() {
     let cause = &facts[departure.cause.unwrap()].kind;
     assert!(matches!(cause, Kind::Step { verb } if verb == "cut"), "{cause:?}");
 }
+
+#[test]
+fn a_timer_is_not_named_if_the_outage_lasts_until_the_repair_anyway() {
+    let outage = longest_outage(json!({
+        "topics": [{ "name": "orders", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } }],
+        "steps": [{ "wait": "2s" }, { "kill": "broker-2" }, { "wait": "13s" }, { "start": "broker-2" }, { "wait": "5s" }],
+    }));
+
+    let causes = outage.phases.iter().flat_map(|phase| &phase.causes);
+    let mut names: Vec<&str> =
+        causes.filter_map(|cause| Some(cause.setting.as_ref()?.name.as_str())).collect();
+    names.dedup();
+    assert_eq!(names, ["min.insync.replicas"]);
+}
+
+#[test]
+fn a_request_timeout_is_not_named_if_a_retry_would_go_to_the_same_leader() {
+    let outage = longest_outage(json!({
+        "clients": { "shop": { "producer": { "config": { "request.timeout.ms": 8000 } } } },
+        "steps": [
+            { "wait": "2s" }, { "cut": { "between": ["broker-1", "rest"] } },
+            { "wait": "5s" }, { "heal": { "between": ["broker-1", "rest"] } }, { "wait": "5s" },
+        ],
+    }));
+    assert_eq!(outage.causes()[0].kind, CauseKind::NoResponse);
+    assert_eq!(settings(&outage), [""; 0]);
+}
+
+#[test]
+fn a_fault_is_not_named_while_another_one_holds_the_client_up_anyway() {
+    let outage = longest_outage(json!({
+        "steps": [
+            { "wait": "2s" }, { "kill": "broker-1" },
+            { "wait": "500ms" }, { "pause": "shop" }, { "wait": "3s" }, { "resume": "shop" }, { "wait": "10s" },
+        ],
+    }));
+
+    let mut steps: Vec<usize> =
+        outage.phases.iter().filter_map(|it| Some(it.causes.last()?.step.as_ref()?.index)).collect();
+    steps.dedup();
+    assert_eq!(steps, [1]);
+}

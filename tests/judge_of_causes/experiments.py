@@ -23,8 +23,13 @@ class Variation:
     settings: tuple[str, ...] = ()
     # The draw of network latencies. 0 keeps the original ones.
     latencies: int = 0
+    # True for an ordinary run, whose chains Highwater corrects by its own experiments.
+    has_proofs: bool = False
 
     def arguments(self, draw: Draw) -> list[str]:
+        if self.has_proofs:
+            return ["--seed", str(draw.seed)]
+
         last_step = len(draw.scenario["steps"]) - 1
         words = ["--seed", str(draw.seed), "--without", ",".join(map(str, sorted(self.without | {last_step})))]
         if self.latencies:

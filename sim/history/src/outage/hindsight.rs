@@ -28,6 +28,11 @@ pub(super) fn review(phases: &mut Vec<Phase>, end: SimTime, has_ended: bool) {
     for phase in phases.iter_mut().filter(|phase| phase.chain.step_time() > Some(end)) {
         phase.chain = Chain::unknown();
     }
+    for phase in phases.iter_mut() {
+        phase.total.0 = phase.total.0.saturating_sub(phase.to.since(phase.to.min(end)).0);
+    }
+    phases.retain(|phase| phase.from <= end || phase.refused > 0);
+
     // A sample that falls between the end of a cause and the client's next attempt finds nothing.
     if phases.iter().any(|phase| phase.chain.is_explained()) {
         phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);
@@ -36,7 +41,8 @@ pub(super) fn review(phases: &mut Vec<Phase>, end: SimTime, has_ended: bool) {
     let expired: Vec<_> = phases.iter().flat_map(|phase| phase.chain.expired_timers()).collect();
     let repairs: Vec<Phase> = phases.iter().filter(|it| lasts_until_repair(it, phases)).cloned().collect();
     for phase in phases.iter_mut() {
-        if repairs.iter().any(|repair| phase.to <= repair.to && phase.chain.has_root_of(&repair.chain)) {
+        let was_there = |repair: &Phase| repair.chain.step_time() <= phase.chain.step_time();
+        if repairs.iter().any(|repair| phase.to <= repair.to && was_there(repair)) {
             phase.chain.drop_timers();
         }
         phase.chain.drop_idle_timers(&expired, (!has_ended && phase.to >= end).then_some(end));

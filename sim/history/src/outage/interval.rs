@@ -263,7 +263,7 @@ impl Interval {
         if let Some((at, index)) = self.current.filter(|(at, _)| *at < until) {
             let phase = &mut self.phases[index];
             (phase.to, phase.total) = (until, Nanos(phase.total.0 + until.since(at).0));
-            phase.chain.run_timers(until);
+            phase.chain.run_timers(at, until);
         }
     }
 

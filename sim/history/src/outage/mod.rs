@@ -252,8 +252,8 @@ impl Watched {
     }
 
     fn sample_commits(&mut self, diagnosis: &Diagnosis<'_>, pace: interval::Pace) {
-        if let Some(commits) = self.commits.as_mut().filter(|open| open.has_new_failure(diagnosis.now, pace))
-        {
+        // The next failure can be a whole timeout away.
+        if let Some(commits) = self.commits.as_mut().filter(|open| open.needs_cause(diagnosis.now, pace)) {
             let chain = diagnosis.commit_failure(self.proc, commits.from);
             commits.add_cause(diagnosis.now, diagnosis.with_last_requests(self.proc, chain));
         }

@@ -31,6 +31,8 @@ struct SeenTimer {
     has_expired: bool,
     /// True if its expiry would only have led to another attempt at the same obstacle.
     is_futile: bool,
+    /// The time for which it has run while its expiry was not futile.
+    possible_gain: Nanos,
 }
 
 impl Chain {
@@ -84,7 +86,13 @@ impl Chain {
     /// Records that the last link holds until a timer expires.
     pub fn timed(mut self, timer: Timer, now: SimTime) -> Chain {
         let longest_run = now.mono().since(timer.started);
-        self.timers.push(SeenTimer { timer, longest_run, has_expired: false, is_futile: false });
+        self.timers.push(SeenTimer {
+            timer,
+            longest_run,
+            has_expired: false,
+            is_futile: false,
+            possible_gain: Nanos::ZERO,
+        });
         self
     }
 
@@ -96,10 +104,11 @@ impl Chain {
         self
     }
 
-    /// Records that the causes have held until a time.
-    pub fn run_timers(&mut self, until: SimTime) {
+    /// Records that the causes have held from one look at them until the next.
+    pub fn run_timers(&mut self, from: SimTime, until: SimTime) {
         for seen in &mut self.timers {
-            seen.has_expired |= seen.timer.deadline <= until.mono();
+            seen.has_expired |= (from.mono()..=until.mono()).contains(&seen.timer.deadline);
+            seen.possible_gain.0 += if seen.is_futile { 0 } else { until.since(from).0 };
         }
     }
 
@@ -113,7 +122,8 @@ impl Chain {
             own.timer = later.timer;
             own.longest_run = own.longest_run.max(later.longest_run);
             own.has_expired |= later.has_expired;
-            own.is_futile &= later.is_futile;
+            own.is_futile = later.is_futile;
+            own.possible_gain.0 += later.possible_gain.0;
         }
     }
 
@@ -177,7 +187,7 @@ impl Chain {
         self.retain_timers(|seen| {
             let may_expire = open_at.is_some_and(|at| at.mono() < seen.timer.deadline);
             let came_close = is_most(seen.longest_run.0, seen.timer.length().0);
-            let would_help = is_needed && !seen.is_futile;
+            let would_help = is_needed && seen.possible_gain >= GRAVE;
             (is_needed && may_expire) || (came_close && (would_help || expired.contains(&seen.timer.setting)))
         });
     }

@@ -109,9 +109,6 @@ impl RunHistory {
                 process.faults.retain(|it| it.how != How::Exited);
                 How::Exited
             }
-            ProcEvent::Exited { .. } if process.end().is_some_and(|end| end.how == How::Stopped) => {
-                return process.shutdowns.push(at);
-            }
             ProcEvent::Running | ProcEvent::Exited { .. } => return,
         };
         process.failure.take_if(|_| matches!(how, How::Killed | How::PowerLost | How::Stopped));

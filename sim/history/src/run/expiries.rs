@@ -143,28 +143,30 @@ impl RunHistory {
             return end.or_else(|| Fault::behind(before(left, RECENT)..=left, pauses));
         };
 
-        // A new coordinator starts each session anew. A member that it has never heard from was silent from the start.
+        // A client that has been asked to stop sends heartbeats until it has closed, or fails.
+        let fails_in = |end: Fault| {
+            self.faults_of(client)
+                .find(|it| it.how == How::Failed && it.from <= left && end.overlaps(&(it.from..=it.from)))
+        };
         let silent_from = *expiry.silence().start();
-        let is_inherited =
-            self.has_become_coordinator(expiry.node, before(silent_from, LOADING_TIME)..=silent_from);
-        let faults = self.faults_on_path(client, expiry.node, &MEMBER_REQUESTS);
-        let faults = faults.filter(|it| !is_inherited || it.from <= silent_from);
-        let fault =
-            end.filter(|it| it.from <= silent_from).or_else(|| Fault::behind(expiry.silence(), faults));
+        if let Some(end) = end.filter(|it| it.from <= silent_from) {
+            return fails_in(end).or(Some(end));
+        }
 
-        // A client that has been asked to stop sends heartbeats until it has closed.
-        fault.filter(|it| {
-            it.proc != client || it.how != How::Stopped || self.process(client).has_exited_in(it.from..=left)
-        })
+        // A new coordinator starts each session anew. A member that it has never heard from was silent from the start.
+        let is_inherited =
+            self.has_moved_groups(expiry.node, before(silent_from, LOADING_TIME)..=silent_from);
+        let faults = self.faults_on_path(client, expiry.node, &MEMBER_REQUESTS);
+        Fault::behind(expiry.silence(), faults.filter(|it| !is_inherited || it.from <= silent_from))
     }
 
-    fn has_become_coordinator(&self, node: ProcId, period: Period) -> bool {
-        let Some((cluster, id)) = self.process(node).node else { return false };
-        let partitions =
-            self.leaders.iter().filter(|((own, at, _), _)| *own == cluster && *at.topic == *GROUP_TOPIC);
-        partitions
-            .flat_map(|(_, leaders)| &leaders.terms)
-            .any(|term| term.broker == id && period.contains(&term.at))
+    /// Returns true if groups in the cluster of `node` have got another coordinator in a period.
+    fn has_moved_groups(&self, node: ProcId, period: Period) -> bool {
+        let partitions = self
+            .leaders
+            .iter()
+            .filter(|((cluster, at, _), _)| *at.topic == *GROUP_TOPIC && self.is_in(*cluster, node));
+        partitions.flat_map(|(_, leaders)| &leaders.elections).any(|election| period.contains(&election.at))
     }
 
     fn is_in(&self, cluster: ClusterId, node: ProcId) -> bool {

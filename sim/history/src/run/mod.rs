@@ -107,8 +107,6 @@ pub(crate) struct ProcessHistory {
     pub node: Option<(ClusterId, i32)>,
     timeouts: Timeouts,
     faults: Vec<Fault>,
-    /// The times at which it has exited after a request to stop.
-    shutdowns: Vec<SimTime>,
     /// The last start, with its step unless it was a restart or the start of the scenario.
     pub start: Option<(SimTime, Option<StepId>)>,
     /// Set if the process ended with an error of its own, until a step ends it.
@@ -148,18 +146,10 @@ pub(crate) struct ProcessHistory {
     pub transaction: Option<(Arc<str>, SimTime)>,
     /// The last transaction that it has committed in this incarnation.
     pub committed: Option<CommittedTransaction>,
-    pub blocked: Option<Blocked>,
+    /// The last time at which its application was held up in a call, and the reason.
+    pub blocked: Option<(SimTime, Chain)>,
     /// The last time at which its clock was known to be wrong, and by how much.
     pub wrong_clock: Option<(SimTime, Nanos)>,
-}
-
-/// The last time at which an application was held up in a call.
-#[derive(Clone, Debug)]
-pub(crate) struct Blocked {
-    pub at: SimTime,
-    pub chain: Chain,
-    /// True if another fault has held it up before this one, without a break.
-    pub has_several_faults: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -301,11 +291,7 @@ impl RunHistory {
     }
 
     pub(crate) fn set_blocked(&mut self, proc: ProcId, at: SimTime, causes: Chain) {
-        let blocked = &mut self.process_mut(proc).blocked;
-        let earlier = blocked.take().filter(|it| at.since(it.at) <= RECENT && it.chain.step_time().is_some());
-        let has_several_faults =
-            earlier.is_some_and(|it| it.has_several_faults || !it.chain.has_root_of(&causes));
-        *blocked = Some(Blocked { at, chain: causes, has_several_faults });
+        self.process_mut(proc).blocked = Some((at, causes));
     }
 
     // --- steps
@@ -412,14 +398,6 @@ impl ProcessHistory {
     /// Returns the last step that ended an earlier incarnation.
     pub fn previous_end(&self) -> Option<StepId> {
         self.faults.iter().rev().filter(|it| it.ends_process() && it.until.is_some()).find_map(|it| it.step)
-    }
-
-    fn has_exited_in(&self, period: Period) -> bool {
-        self.shutdowns.iter().any(|at| period.contains(at))
-            || self
-                .faults
-                .iter()
-                .any(|it| it.ends_process() && it.from > *period.start() && it.from <= *period.end())
     }
 
     pub fn new_disk(&self) -> Option<StepId> {

@@ -12,6 +12,7 @@ use wire::{ApiKey, ErrorCode};
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, before};
+use crate::outage::MIN_OUTAGE;
 use crate::run::How;
 
 /// A client's request or backoff may have begun this long before the wait that is explained.
@@ -191,8 +192,11 @@ impl Diagnosis<'_> {
     /// Explains a client whose request for metadata or for a coordinator gets no useful response.
     pub(super) fn uninformed(&self, client: &Connections<'_>) -> Option<Chain> {
         self.isolated(client).or_else(|| {
-            let asked = client.all.iter().filter(|it| it.oldest_request.is_some() || !it.is_ready);
-            let stuck = asked.filter_map(|connection| self.waiting_on(client, connection));
+            // After its timeout, the client asks another broker.
+            let stuck = client
+                .all
+                .iter()
+                .filter_map(|it| Some(self.waiting_on(client, it)?.timed(it.timeout?, self.now)));
             let known =
                 client.all.iter().filter(|it| it.is_ready).filter_map(|it| self.node_behind(client.proc, it));
             let stale = known.filter(|broker| self.not_serving(*broker).is_none()).filter_map(|broker| {
@@ -218,7 +222,11 @@ impl Diagnosis<'_> {
             // A fault that had ended before a request was sent does not hold it up.
             let timer = connection.timeout.or(connection.backoff.filter(|it| self.is_long_pause(it)));
             let since = timer.map_or(client.since, |it| before(SimTime(it.started.0), SETTLING));
-            let past = self.disturbed_since(client.proc, node, since);
+            let past = self.disturbed_since(client.proc, node, since).or_else(|| {
+                // A broker refuses connections until it has registered, which can be long after its start.
+                let is_refused = !connection.is_ready && connection.timeout.is_none() && timer.is_some();
+                self.interrupted_since(node, self.aftermath()).filter(|_| is_refused)
+            });
             let slow = || match connection.is_ready {
                 true => self.delayed_frame(client.proc, node),
                 false => connection.timeout.and(self.slow_network(client.proc, node)),
@@ -335,7 +343,9 @@ impl Diagnosis<'_> {
 
     /// Explains a client that has not tried again since the replicas of a partition were disturbed.
     pub(super) fn backing_off(&self, client: &Connections<'_>, at: &TopicPartition) -> Option<Chain> {
-        Some(self.retry_pause(client).because(self.past_fault(client, at)?))
+        let late_from = client.since + EARLIER + MIN_OUTAGE;
+        let fault = self.past_fault(client, at).filter(|it| it.step_time() <= Some(late_from))?;
+        Some(self.retry_pause(client).because(fault))
     }
 
     /// Returns the gravest fault of a client or of a partition's replicas since the wait began.

@@ -9,7 +9,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
-use crate::run::Failure;
+use crate::run::{Failure, HARMFUL_DELAY, before};
 
 impl Diagnosis<'_> {
     /// Explains a failure, right after it has happened.
@@ -45,14 +45,24 @@ impl Diagnosis<'_> {
 
     /// Explains a call in which a client's application was held up at some time since `since`.
     pub(super) fn blocked_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
-        self.past(proc).blocked.as_ref().filter(|it| it.at >= since).map(|it| it.chain.clone())
+        self.past(proc).blocked.as_ref().filter(|(at, _)| *at >= since).map(|(_, chain)| chain.clone())
     }
 
-    /// Like [`Diagnosis::blocked_since`], as the reason for a timeout. If faults have held the application up in turn,
-    /// only a proof can tell which of them was needed, so the chain is unexplained.
+    /// Like [`Diagnosis::blocked_since`], as the reason for a timeout. If its fault has closely followed another one, only
+    /// a proof can tell which of them was needed, so the chain is unexplained.
     pub(super) fn blocked_by_one_fault(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
+        /// With the default session, the cluster has dealt with an older fault.
+        const CLOSELY: Nanos = Nanos::from_secs(10);
+
         let chain = self.blocked_since(proc, since)?;
-        Some(if self.past(proc).blocked.as_ref()?.has_several_faults { Chain::unknown() } else { chain })
+        let Some(at) = chain.step_time() else { return Some(chain) };
+
+        let pairs = self.brokers().chain([proc]).flat_map(|from| self.brokers().map(move |to| (from, to)));
+        let mut faults = pairs.flat_map(|(from, to)| self.history.faults_on_path(from, to, &[]));
+        let earlier = before(at, CLOSELY)..before(at, HARMFUL_DELAY);
+        let has_rival =
+            faults.any(|it| earlier.contains(&it.from) && it.overlaps(&(at..=at)) && it.is_harmful());
+        Some(if has_rival { Chain::unknown() } else { chain })
     }
 
     /// Returns the error of a batch if a later call of its producer has failed with a mere `KafkaException`.

@@ -132,6 +132,11 @@ impl<'a> Diagnosis<'a> {
         self.node_timer(chain, self.expiring_session(leader)).because(reason)
     }
 
+    /// Returns true if a broker may be elected, and would learn of it.
+    pub(super) fn could_lead(&self, id: i32) -> bool {
+        self.not_eligible(id).or_else(|| self.no_controller_for(self.node_proc(id)?)).is_none()
+    }
+
     fn only_replica(&self, at: &TopicPartition, broker: &str) -> Chain {
         let setting = match &*at.topic {
             GROUP_TOPIC => "offsets.topic.replication.factor",
@@ -160,7 +165,7 @@ impl<'a> Diagnosis<'a> {
                     "{partition} has no leader, and waits for {}",
                     reports::condense::list(ids.iter().map(|id| self.node_name(*id)), " or ")
                 );
-                match replicas.iter().any(|id| !ids.contains(id) && self.not_eligible(*id).is_none()) {
+                match replicas.iter().any(|id| !ids.contains(id) && self.could_lead(*id)) {
                     true => Chain::new(
                         CauseKind::NoLeader,
                         format!("{text}: the other replicas may lack committed records"),
@@ -336,10 +341,7 @@ impl<'a> Diagnosis<'a> {
     /// Explains a follower that can fetch, but is slow or has not caught up yet.
     fn catching_up(&self, at: &TopicPartition, leader: ProcId, follower: &Follower) -> Option<Chain> {
         let proc = self.node_proc(follower.id)?;
-        let slow = self
-            .slow_disk(proc)
-            .or_else(|| self.slow_network(proc, leader))
-            .or_else(|| self.slow_disk(leader));
+        let slow = self.slowest_part(proc, leader);
         slow.or_else(|| self.throttled_replica(at, leader, proc)).or_else(|| self.busy_node(proc)).or_else(
             || {
                 let since = follower.last_caught_up_at.map_or(self.aftermath(), |at| SimTime(at.0));

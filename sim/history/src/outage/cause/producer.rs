@@ -94,7 +94,11 @@ impl Diagnosis<'_> {
         }
         let is_acks_all = producer.config().acks == Acks::All;
         let of_partition = if is_acks_all { self.not_committing(at) } else { self.unavailable(at) };
-        Chain::later(of_partition, || self.batch_wait(&client, producer, at))
+        // No election helps a producer that cannot learn of the only broker that could win it.
+        let is_unknown = |id: &i32| producer.metadata().broker(*id).is_none() && self.could_lead(*id);
+        let isolation =
+            self.partition_state(at)?.replicas.iter().any(is_unknown).then(|| self.isolated(&client));
+        Chain::later(isolation.flatten().or(of_partition), || self.batch_wait(&client, producer, at))
             .or_else(|| {
                 self.no_transaction_coordinator(&client, producer.config().transactional_id.as_deref()?)
             })

@@ -3,7 +3,7 @@
 use broker_core::node::Node;
 use reports::{CauseKind, Setting};
 use wire::sans_io::Nanos;
-use world::{ProcId, SimTime};
+use world::{FaultKind, ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
 use crate::run::{Fault, How, LinkFaultKind, Recovery};
@@ -23,6 +23,20 @@ impl Diagnosis<'_> {
                 .about(name);
             Some(chain.because_of(self.step_if(fault.step)))
         })
+    }
+
+    /// Explains the slowest of two nodes' disks and the network between them.
+    pub(super) fn slowest_part(&self, a: ProcId, b: ProcId) -> Option<Chain> {
+        let write_time = |fault: Fault| match fault.how {
+            How::Disk(FaultKind::Slow(time)) if fault.until.is_none() => Some(time.high),
+            _ => None,
+        };
+        let disk = |proc| (self.slow_disk_faults(proc).find_map(write_time), self.slow_disk(proc));
+        let delay =
+            self.history.faults_between(a, b).filter(|it| it.until.is_none()).map(|it| it.delay).max();
+
+        let parts = [(delay, self.slow_network(a, b)), disk(b), disk(a)];
+        parts.into_iter().filter(|(_, chain)| chain.is_some()).max_by_key(|(delay, _)| *delay)?.1
     }
 
     pub(super) fn disk_slow_since(&self, proc: ProcId, since: SimTime) -> Option<Chain> {

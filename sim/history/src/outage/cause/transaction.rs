@@ -8,7 +8,7 @@ use reports::{CauseKind, Setting};
 use scenario::{Client, ClientKind};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
-use world::{ProcId, ProcState, SimTime};
+use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, RECENT};
@@ -201,13 +201,15 @@ impl<'a> Diagnosis<'a> {
         let Some((began, proc)) = user.or_else(|| Some((self.aftermath(), self.world.proc(id)?))) else {
             return self.uncommitted_partition(id).or_else(|| self.mirror_transaction(id));
         };
-        // A client that has been asked to stop still ends its transaction.
-        let is_closing = self.world.state(proc) == ProcState::Stopping;
-        let interruption = || self.interrupted_since(proc, began).filter(|_| !is_closing);
-        let Some(gone) = self.not_running(proc).or_else(interruption) else {
+        // A client that has been paused or asked to stop still ends its transaction.
+        let restart = self.past(proc).end().filter(|end| end.until >= Some(began) && end.from >= began);
+        let Some(gone) = self.not_running(proc).or_else(|| Some(self.interruption(proc, restart?))) else {
             return (self.not_polling(proc, began))
                 .or_else(|| self.uncommitted_partition(id))
                 .or_else(|| self.forgotten_transaction(proc))
+                .or_else(|| {
+                    self.interrupted_since(proc, began).filter(|it| it.is_grave() && it.step_time().is_some())
+                })
                 .or_else(|| self.transaction_pace(proc));
         };
         let coordinator = self.transaction_coordinator(id);
