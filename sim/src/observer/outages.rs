@@ -25,7 +25,7 @@ impl Subscriber for Outages {
         if let SimEventKind::Node(node_event) = &event.sim_event.kind
             && !event.of_deleted_topic
         {
-            self.on_log_event(at, process.cluster, node_event);
+            self.on_log_event(world, at, proc, process.cluster, node_event);
         }
         match (&event.sim_event.kind, process.role) {
             (SimEventKind::Client(client_event), Role::Other) if self.wants(client_event) => {

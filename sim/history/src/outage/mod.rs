@@ -136,7 +136,22 @@ impl Outages {
     }
 
     /// Handles an event of a node that is not about a deleted topic.
-    pub fn on_log_event(&mut self, at: SimTime, cluster: ClusterId, event: &Event) {
+    pub fn on_log_event(
+        &mut self,
+        world: &World,
+        at: SimTime,
+        proc: ProcId,
+        cluster: ClusterId,
+        event: &Event,
+    ) {
+        if let Event::BecameLeader { partition, .. } = event
+            && let Some(log) = world
+                .node(proc)
+                .and_then(|node| node.replicas()?.partition(&partition.topic, partition.partition)?.log)
+        {
+            let epochs = log.epochs().iter().map(|entry| (entry.epoch, entry.start_offset));
+            self.detector.readers.on_leader_epochs(at, cluster, partition, epochs.collect());
+        }
         self.detector.readers.on_node_event(at, cluster, event);
     }
 

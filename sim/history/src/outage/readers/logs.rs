@@ -35,6 +35,8 @@ pub(super) struct LeaderLog {
     topic_id: Uuid,
     epoch: i32,
     epoch_start: i64,
+    /// The leader's epochs with their start offsets, ascending. Empty if the node cannot be inspected.
+    epochs: Vec<(i32, i64)>,
     /// From the start of the log to the end of its last message, which transaction markers may follow.
     messages: Range<i64>,
     pub end: i64,
@@ -174,7 +176,39 @@ impl LeaderLog {
     }
 }
 
+/// Returns the offset from which the next leader lacks the records of the previous one, given the epochs of both.
+fn divergence(previous: &[(i32, i64)], next: &[(i32, i64)]) -> Option<i64> {
+    let is_shared = |epoch: &i32| previous.binary_search_by_key(epoch, |(epoch, _)| *epoch).is_ok();
+    let Some(shared) = next.iter().map(|(epoch, _)| *epoch).rfind(is_shared) else {
+        // A log that retention has emptied has only its new epoch, and shows no divergence.
+        return previous.first().filter(|_| next.len() > 1).map(|(_, start)| *start);
+    };
+    previous.iter().chain(next).filter(|(epoch, _)| *epoch > shared).map(|(_, start)| *start).min()
+}
+
 impl Readers {
+    /// Ends the waits of the messages that a new leader lacks. Its log end does not show them all: after two unclean
+    /// elections, it can have older records at their offsets.
+    pub fn on_leader_epochs(
+        &mut self,
+        at: SimTime,
+        cluster: ClusterId,
+        partition: &TopicPartition,
+        epochs: Vec<(i32, i64)>,
+    ) {
+        let log = self.logs.log(&mut self.readers, cluster, partition);
+        if epochs.last().is_none_or(|(epoch, _)| *epoch < log.epoch) {
+            return;
+        }
+
+        if let Some(offset) = divergence(&log.epochs, &epochs).filter(|offset| *offset < log.end) {
+            for cursor in &mut log.cursors {
+                cursor.truncate(&mut self.readers[cursor.reader], at, offset);
+            }
+        }
+        log.epochs = epochs;
+    }
+
     /// Begins the waits of the messages that a leader has appended.
     #[inline(never)]
     pub fn on_append(
