@@ -107,3 +107,15 @@ fn an_acknowledged_record_may_expire_in_the_step_of_its_append() {
 fn the_poll_of_an_expelled_member_does_not_move_its_group_back() {
     assert_accepted(&[waiting(2_037)]);
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_wait_ends_when_the_quorum_loses_the_topic() {
+    assert_accepted(&[400_550, 400_622]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_wait_ends_when_a_new_leader_has_an_older_record_at_its_offset() {
+    assert_accepted(&[400_101]);
+}

@@ -1,11 +1,13 @@
 //! The events from which the waits of a run follow, in their order.
 
+use std::collections::BTreeSet;
+
 use broker_core::event::Event;
 use client::{ClientEvent, Process};
 use wire::{TopicPartition, Uuid};
 use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
-use crate::judge_of_counts::logs::Logs;
+use crate::judge_of_counts::logs::{Fate, Logs};
 
 pub enum Fact {
     Client(ClientEvent),
@@ -22,8 +24,12 @@ pub enum Fact {
         partition: TopicPartition,
         epoch: i32,
         log_end: i64,
+        /// The offset and the epoch of each record that is lost by now. The leader may have others at those offsets.
+        lost: BTreeSet<(i64, i32)>,
     },
     TopicDeleted(String),
+    /// A controller has taken over without this topic, as after the loss of the quorum's disks.
+    TopicLost(Uuid),
 }
 
 /// A data record that the latest leader of its partition has appended.
@@ -51,6 +57,7 @@ pub struct Past<'a> {
 #[derive(Default)]
 pub struct Journal {
     entries: Vec<Entry>,
+    lost_topics: BTreeSet<Uuid>,
     /// The time 0 of the report.
     pub origin: SimTime,
     /// The number of entries and the time at the end of the last step, unless a step has failed.
@@ -69,7 +76,12 @@ impl Journal {
                 Vec::new()
             }
             SimEventKind::Client(event) => vec![Fact::Client(event.clone())],
-            SimEventKind::Node(event) => facts_of_node(logs, event),
+            SimEventKind::Node(Event::ControllerActivated { .. }) => {
+                let lost = topics_unknown_to(world, logs, proc);
+                self.lost_topics.extend(&lost);
+                lost.into_iter().map(Fact::TopicLost).collect()
+            }
+            SimEventKind::Node(event) => facts_of_node(logs, &self.lost_topics, event),
             SimEventKind::Proc(change) => {
                 let is_blocked =
                     matches!(world.client(proc), Some(Process::Producer(it)) if it.producer().is_blocked());
@@ -104,7 +116,20 @@ impl Journal {
     }
 }
 
-fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
+/// Returns the topics of which a controller's cluster has had records, and which its metadata lacks.
+fn topics_unknown_to(world: &World, logs: &Logs, controller: ProcId) -> BTreeSet<Uuid> {
+    let Some(view) = world.node_view(controller) else { return BTreeSet::new() };
+    let (cluster, _) = world.name(controller).split_once("controller-").expect("no broker is a controller");
+
+    logs.records
+        .iter()
+        .filter(|it| it.nodes.iter().any(|node| world.name(*node).starts_with(cluster)))
+        .filter(|it| view.image().topics.id_of(&it.partition.topic) != Some(it.topic_id))
+        .map(|it| it.topic_id)
+        .collect()
+}
+
+fn facts_of_node(logs: &Logs, lost_topics: &BTreeSet<Uuid>, event: &Event) -> Vec<Fact> {
     match event {
         Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, as_leader: true, .. } => {
             let offsets = *base_offset..*log_end_offset;
@@ -114,6 +139,7 @@ fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
                     offsets.contains(&it.offset) && it.leader_epoch == *epoch && it.partition == *partition
                 })
                 .filter(|it| !logs.has_later_leader(it) && !logs.is_topic_deleted(it))
+                .filter(|it| !lost_topics.contains(&it.topic_id))
                 .map(|it| Appended {
                     partition: partition.clone(),
                     topic_id: it.topic_id,
@@ -128,7 +154,16 @@ fn facts_of_node(logs: &Logs, event: &Event) -> Vec<Fact> {
             vec![Fact::Marker { commit: *commit, partition: partition.clone(), producer_id: *producer_id }]
         }
         Event::BecameLeader { partition, epoch, start_offset, .. } => {
-            vec![Fact::NewLeader { partition: partition.clone(), epoch: *epoch, log_end: *start_offset }]
+            let records =
+                logs.records.iter().filter(|it| it.partition == *partition && !logs.is_topic_deleted(it));
+            let lost =
+                records.filter(|it| it.fate == Fate::Lost).map(|it| (it.offset, it.leader_epoch)).collect();
+            vec![Fact::NewLeader {
+                partition: partition.clone(),
+                epoch: *epoch,
+                log_end: *start_offset,
+                lost,
+            }]
         }
         Event::TopicDeleted { topic, .. } => vec![Fact::TopicDeleted(topic.to_string())],
         _ => Vec::new(),

@@ -208,9 +208,11 @@ impl<'a> Reader<'a> {
             Fact::Client(ClientEvent::PositionReset { partition, to, .. }) => {
                 *partition == message.partition && *to > message.offset
             }
-            Fact::NewLeader { partition, epoch, log_end } => {
-                *partition == message.partition && *epoch >= message.epoch && *log_end <= message.offset
+            Fact::NewLeader { partition, epoch, log_end, lost } => {
+                let lacks_it = *log_end <= message.offset || lost.contains(&(message.offset, message.epoch));
+                *partition == message.partition && *epoch >= message.epoch && lacks_it
             }
+            Fact::TopicLost(topic_id) => *topic_id == message.topic_id,
             Fact::TopicDeleted(topic) => **topic == *message.partition.topic,
             _ => false,
         }
