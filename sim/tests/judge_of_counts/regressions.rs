@@ -117,5 +117,11 @@ fn a_wait_ends_when_the_quorum_loses_the_topic() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_wait_ends_when_a_new_leader_has_an_older_record_at_its_offset() {
-    assert_accepted(&[400_101]);
+    assert_accepted(&[400_101, harsh(92), harsh(277)]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_position_from_before_a_truncation_ends_no_wait() {
+    assert_accepted(&[harsh(369)]);
 }

@@ -27,6 +27,8 @@ pub(super) struct ReadCursor {
     pub owner: Option<usize>,
     pub last_owner: Option<usize>,
     pub position: Option<i64>,
+    /// The position at the last truncation that has reached it.
+    truncated_position: Option<i64>,
     /// The last time at which the reader got a message that was waiting.
     pub received_at: Option<SimTime>,
     /// False while no member of the reader wants the partition. Its messages do not wait then.
@@ -70,6 +72,7 @@ impl ReadCursor {
             owner: None,
             last_owner: None,
             position: None,
+            truncated_position: None,
             received_at: None,
             is_wanted: false,
             first_log: in_log,
@@ -135,6 +138,10 @@ impl ReadCursor {
 
     /// Moves the position over offsets that have turned out to have no message for the reader.
     pub fn pass_over(&mut self, reader: &mut Reader, at: SimTime, end: i64) {
+        // The consumer has passed these offsets in the log of a former leader, and they have other messages now.
+        if self.position.is_some() && self.position == self.truncated_position {
+            return;
+        }
         self.position = Some(end);
         self.end_waits_below(reader, at, &Delivery { end, count: &|_| 0, processed_at: at });
     }
@@ -149,6 +156,9 @@ impl ReadCursor {
         self.stalled_below = self.stalled_below_at(reader, at);
         for batch in self.unread.truncate(offset) {
             self.end_wait(reader, at, &batch, at);
+        }
+        if self.position >= Some(offset) {
+            self.truncated_position = self.position;
         }
         self.stalled_below = self.stalled_below.min(offset);
         self.first_log = self.first_log.start.min(offset)..self.first_log.end.min(offset);
