@@ -117,7 +117,7 @@ fn a_wait_ends_when_the_quorum_loses_the_topic() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_wait_ends_when_a_new_leader_has_an_older_record_at_its_offset() {
-    assert_accepted(&[400_101, harsh(92), harsh(277)]);
+    assert_accepted(&[400_101, harsh(277), harsh(666)]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use client::{ClientEvent, Process};
 use wire::{TopicPartition, Uuid};
 use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
-use crate::judge_of_counts::logs::{Fate, Logs};
+use crate::judge_of_counts::logs::{Fate, Logs, Stored};
 
 pub enum Fact {
     Client(ClientEvent),
@@ -129,6 +129,21 @@ fn topics_unknown_to(world: &World, logs: &Logs, controller: ProcId) -> BTreeSet
         .collect()
 }
 
+fn lost_records(logs: &Logs, partition: &TopicPartition) -> BTreeSet<(i64, i32)> {
+    let records =
+        || logs.records.iter().filter(|it| it.partition == *partition && !logs.is_topic_deleted(it));
+    // A record that its own leader has removed on purpose keeps that fate, even if an older epoch takes its offset.
+    let is_displaced = |record: &Stored| {
+        records().any(|it| {
+            it.fate == Fate::Present && it.leader_epoch < record.leader_epoch && it.offset >= record.offset
+        })
+    };
+    records()
+        .filter(|it| it.fate == Fate::Lost || is_displaced(it))
+        .map(|it| (it.offset, it.leader_epoch))
+        .collect()
+}
+
 fn facts_of_node(logs: &Logs, lost_topics: &BTreeSet<Uuid>, event: &Event) -> Vec<Fact> {
     match event {
         Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, as_leader: true, .. } => {
@@ -154,10 +169,7 @@ fn facts_of_node(logs: &Logs, lost_topics: &BTreeSet<Uuid>, event: &Event) -> Ve
             vec![Fact::Marker { commit: *commit, partition: partition.clone(), producer_id: *producer_id }]
         }
         Event::BecameLeader { partition, epoch, start_offset, .. } => {
-            let records =
-                logs.records.iter().filter(|it| it.partition == *partition && !logs.is_topic_deleted(it));
-            let lost =
-                records.filter(|it| it.fate == Fate::Lost).map(|it| (it.offset, it.leader_epoch)).collect();
+            let lost = lost_records(logs, partition);
             vec![Fact::NewLeader {
                 partition: partition.clone(),
                 epoch: *epoch,
