@@ -1,109 +1,29 @@
 //! `highwater run`: runs a scenario once, prints the report and writes the requested files.
 
+mod args;
+mod prepare;
+
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Args;
 use reports::terminal::Verbosity;
 use reports::{Answer, RunReport, Unproved, Verdict};
 
-use super::apache::{self, KafkaArgs};
+pub use self::args::RunArgs;
+use self::prepare::{PreparedRun, prepare};
 use super::changes::Changes;
-use super::ci::CiArgs;
-use super::experiment::ExperimentArgs;
-use super::live::{self, LiveArgs};
 use super::run_output::RunOutput;
 use super::saved_failure::{self, Retrial};
-use super::stacks::StacksArgs;
-use super::verbosity::VerbosityArgs;
 use super::write::{self, Readers};
-use super::{files, film, load_file, out, record, wait};
-use crate::{Error, ErrorKind, source};
-use render::svg;
-use scenario::text::quote_path;
-use scenario::{Implementation, Scenario, ScenarioFile};
+use super::{apache, files, film, live, out, record, wait};
+use crate::{Error, ErrorKind};
+use scenario::Scenario;
 use search::{Effort, RemedyTrials};
-use service_test::saved_failure::{SavedFailure, Timing};
+use service_test::saved_failure::SavedFailure;
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
-
-/// Options of `highwater run`.
-#[derive(Args, Debug)]
-pub struct RunArgs {
-    /// A scenario file or the name of a built-in scenario
-    pub scenario: PathBuf,
-    /// The seed [default: random, and printed; for a saved failure of `highwater test`, its own]
-    #[arg(long)]
-    pub seed: Option<u64>,
-    /// Run this variant of the scenario
-    #[arg(long)]
-    pub variant: Option<String>,
-    #[command(flatten)]
-    pub changes: Changes,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    /// Write a record of the run, for `highwater replay`
-    #[arg(long, value_name = "FILE")]
-    pub record: Option<PathBuf>,
-    /// Write the final state of the nodes' disks to this directory, which must be new or empty
-    #[arg(long, value_name = "DIR")]
-    pub keep_disks: Option<PathBuf>,
-    /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
-    #[arg(long, value_name = "FILE")]
-    pub edn: Option<PathBuf>,
-    /// Write all that programs print, with the time, process and stream of each line
-    #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
-    #[command(flatten)]
-    stacks: StacksArgs,
-    /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
-    #[arg(long, value_name = "FILE")]
-    pub film: Option<PathBuf>,
-    /// Write the run as a single HTML page that works offline
-    #[arg(long, value_name = "FILE")]
-    pub html: Option<PathBuf>,
-    /// Write an SVG picture for slides and papers
-    #[arg(long, value_name = "FILE")]
-    pub svg: Option<PathBuf>,
-    /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
-    /// a group's assignments [default: the most informative]
-    ///
-    /// transactions:orders-0 adds the last stable offset to the logs, and quorum:controllers shows the quorum's
-    /// leader, voters and observers. program:billing follows an input through a program.
-    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
-    pub svg_of: Option<svg::Selection>,
-    /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
-    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::parse_time)]
-    pub svg_at: Option<i64>,
-    /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
-    #[arg(long, value_name = "FILE")]
-    pub pcap: Option<PathBuf>,
-    /// Write one line for each item of the digest to this file
-    #[arg(long, value_name = "FILE")]
-    pub trace: Option<PathBuf>,
-    /// Run the seed twice, and name the first event or system call that differs (exits with 5)
-    #[arg(long)]
-    pub check_determinism: bool,
-    /// Prove the causes of all violations and outages and try remedies with the same seed, however long that takes
-    #[arg(long)]
-    pub verify_remedy: bool,
-    #[command(flatten)]
-    experiment: ExperimentArgs,
-    #[command(flatten)]
-    pub kafka: KafkaArgs,
-    /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report
-    #[arg(long, value_name = "DIR", requires = "KafkaArgs")]
-    pub kafka_logs: Option<PathBuf>,
-    #[command(flatten)]
-    pub live: LiveArgs,
-    #[command(flatten)]
-    ci: CiArgs,
-}
 
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
@@ -136,18 +56,6 @@ impl From<(u8, String)> for Abort {
     fn from((exit_code, message): (u8, String)) -> Abort {
         if exit_code == super::INTERRUPTED { Abort::Interrupted } else { message.into() }
     }
-}
-
-/// A scenario and a seed that have passed all checks.
-struct PreparedRun {
-    file: ScenarioFile,
-    scenario: Scenario,
-    overrides: Vec<String>,
-    failure: Option<SavedFailure>,
-    seed: u64,
-    /// Identifies the run in the folder of `--keep-disks`.
-    mark: String,
-    reproduce: String,
 }
 
 /// `retrial` is set if a saved failure is run in another timing than the recorded one.
@@ -205,49 +113,6 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     film::write(args, scenario, &file.text, overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
     Ok(publish_report(args, &file.path, &output, &outcome.report, answer.as_ref()))
-}
-
-/// Loads the scenario, chooses the seed, and refuses what cannot run.
-fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort> {
-    let mut changes = args.changes.clone();
-    changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
-    // Real nodes are set up from the settings as the core reads them, also if they are Apache Kafka's.
-    let implementation = if args.live.live { Implementation::Core } else { args.kafka.implementation() };
-    let mut file = args.changes.programs.grant(load_file(&args.scenario, implementation)?);
-    let (mut scenario, overrides) = changes.apply(&file, args.variant.as_deref(), &changes.overrides)?;
-
-    let failure = SavedFailure::of(&scenario)
-        .map_err(|problem| format!("error: {}: {problem}", args.scenario.display()))?;
-    let seed =
-        timing.map(|timing| timing.seed).or(args.seed).or(failure.as_ref().map(|failure| failure.seed));
-    let seed = seed.unwrap_or_else(source::random_seed);
-
-    let build = record::build() + &args.kafka.arguments() + &args.experiment.arguments();
-    let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &build);
-    check_output_paths(args, &mark)?;
-    if let Ok(drawn) = scenario.drawn(seed) {
-        drawn.check_programs_allowed().map_err(|refusal| format!("error: {}", RunError::from(refusal)))?;
-        args.stacks.check(&drawn)?;
-    }
-    if args.live.live {
-        live::check(args, &scenario, &file)?;
-    }
-
-    if !args.live.live {
-        file.observed_nodes = args.kafka.nodes_with(&file, &overrides)?;
-        scenario.observed_nodes.clone_from(&file.observed_nodes);
-    }
-    if let Ok(drawn) = scenario.drawn(seed) {
-        apache::check(&drawn, &file)?;
-    }
-
-    let is_on_core = !args.live.live && scenario.distribution().is_none();
-    if is_on_core && timing.is_none() && failure.as_ref().is_some_and(SavedFailure::was_on_kafka) {
-        out::eprintln("note: this failure was found on Apache Kafka, and may need --kafka to repeat.");
-    }
-
-    let reproduce = reproduce(args, &changes, &scenario, seed);
-    Ok(PreparedRun { file, scenario, overrides, failure, seed, mark, reproduce })
 }
 
 fn simulate(
@@ -376,40 +241,6 @@ fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outc
         (first.report.verdict, first.report.reason) = (Verdict::Nondeterministic, Some(difference));
     }
     Ok(())
-}
-
-/// Validates the output paths before the run starts.
-fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
-    let writes = [
-        ("--record", args.record.as_ref()),
-        ("--edn", args.edn.as_ref()),
-        ("--output", args.output.as_ref()),
-        ("--film", args.film.as_ref()),
-        ("--html", args.html.as_ref()),
-        ("--svg", args.svg.as_ref()),
-        ("--pcap", args.pcap.as_ref()),
-        ("--trace", args.trace.as_ref()),
-        ("--junit", args.ci.junit.as_ref()),
-        ("--sarif", args.ci.sarif.as_ref()),
-    ];
-    files::check(&[args.scenario.as_path()], &writes)?;
-    args.kafka_logs.as_ref().map_or(Ok(()), |dir| apache::write_logs(dir, &[]))?;
-    args.keep_disks.as_ref().map_or(Ok(()), |dir| files::check_disks(dir, mark))
-}
-
-/// Returns the command that reproduces a run.
-fn reproduce(args: &RunArgs, changes: &Changes, scenario: &Scenario, seed: u64) -> String {
-    let mut line = format!("highwater run {} --seed {seed}", quote_path(&args.scenario));
-    line += &changes.arguments(scenario, args.variant.as_deref());
-    if args.check_determinism {
-        line.push_str(" --check-determinism");
-    }
-    if args.live.live {
-        line.push_str(" --live");
-    }
-    line += &args.kafka.arguments();
-    line += &args.experiment.arguments();
-    line
 }
 
 /// Prints the seed and, if verbose, all options that differ from their defaults.

@@ -1,0 +1,90 @@
+//! The options of `highwater run`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use render::svg;
+
+use crate::cli::apache::KafkaArgs;
+use crate::cli::changes::Changes;
+use crate::cli::ci::CiArgs;
+use crate::cli::experiment::ExperimentArgs;
+use crate::cli::live::LiveArgs;
+use crate::cli::stacks::StacksArgs;
+use crate::cli::verbosity::VerbosityArgs;
+
+/// Options of `highwater run`.
+#[derive(Args, Debug)]
+pub struct RunArgs {
+    /// A scenario file or the name of a built-in scenario
+    pub scenario: PathBuf,
+    /// The seed [default: random, and printed; for a saved failure of `highwater test`, its own]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Run this variant of the scenario
+    #[arg(long)]
+    pub variant: Option<String>,
+    #[command(flatten)]
+    pub changes: Changes,
+    /// Print only a JSON document
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
+    pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
+    /// Write a record of the run, for `highwater replay`
+    #[arg(long, value_name = "FILE")]
+    pub record: Option<PathBuf>,
+    /// Write the final state of the nodes' disks to this directory, which must be new or empty
+    #[arg(long, value_name = "DIR")]
+    pub keep_disks: Option<PathBuf>,
+    /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
+    #[arg(long, value_name = "FILE")]
+    pub edn: Option<PathBuf>,
+    /// Write all that programs print, with the time, process and stream of each line
+    #[arg(long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    #[command(flatten)]
+    pub stacks: StacksArgs,
+    /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
+    #[arg(long, value_name = "FILE")]
+    pub film: Option<PathBuf>,
+    /// Write the run as a single HTML page that works offline
+    #[arg(long, value_name = "FILE")]
+    pub html: Option<PathBuf>,
+    /// Write an SVG picture for slides and papers
+    #[arg(long, value_name = "FILE")]
+    pub svg: Option<PathBuf>,
+    /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
+    /// a group's assignments [default: the most informative]
+    ///
+    /// transactions:orders-0 adds the last stable offset to the logs, and quorum:controllers shows the quorum's
+    /// leader, voters and observers. program:billing follows an input through a program.
+    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
+    pub svg_of: Option<svg::Selection>,
+    /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
+    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::parse_time)]
+    pub svg_at: Option<i64>,
+    /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
+    #[arg(long, value_name = "FILE")]
+    pub pcap: Option<PathBuf>,
+    /// Write one line for each item of the digest to this file
+    #[arg(long, value_name = "FILE")]
+    pub trace: Option<PathBuf>,
+    /// Run the seed twice, and name the first event or system call that differs (exits with 5)
+    #[arg(long)]
+    pub check_determinism: bool,
+    /// Prove the causes of all violations and outages and try remedies with the same seed, however long that takes
+    #[arg(long)]
+    pub verify_remedy: bool,
+    #[command(flatten)]
+    pub experiment: ExperimentArgs,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
+    /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report
+    #[arg(long, value_name = "DIR", requires = "KafkaArgs")]
+    pub kafka_logs: Option<PathBuf>,
+    #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
+    pub ci: CiArgs,
+}
