@@ -38,3 +38,20 @@ pub enum GroupSignal {
     Stop,
     Continue,
 }
+
+/// An amount of memory that cannot be exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemoryLimit {
+    pub bytes: u64,
+    pub scope: MemoryScope,
+}
+
+/// The processes that share a [`MemoryLimit`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemoryScope {
+    Machine,
+    /// A cgroup.
+    Container,
+    /// `ulimit -v`. Each child process has the same amount again.
+    Process,
+}

@@ -3,6 +3,7 @@
 pub mod descriptors;
 pub mod file;
 pub mod lock;
+pub mod memory;
 pub mod net;
 pub mod permissions;
 pub mod process;
