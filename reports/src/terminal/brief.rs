@@ -1,7 +1,7 @@
 //! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
 
-use super::{Page, answer, found, invariants, mirror, outages, programs, proofs, rates, verdict};
-use crate::{Answer, RunReport, Tone, Verdict, condense};
+use super::{Page, answer, changes, found, invariants, mirror, outages, programs, proofs, rates, verdict};
+use crate::{Answer, RunReport, Verdict, condense};
 
 /// Optional sections are added while the report, with the line of its seed, stays within this many lines.
 const SCREEN_LINES: usize = 60;
@@ -33,8 +33,7 @@ pub(super) fn outages_shown(opening: &Page, report: &RunReport, answer: Option<&
 /// Returns the sections that fit, and the page that has them.
 fn choose_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> (Sections, Page) {
     // The notes of a scenario explain the outages that it expects.
-    let is_explained =
-        report.verdict == Verdict::Pass && report.timeline.iter().any(|entry| entry.tone == Tone::Note);
+    let is_explained = report.verdict == Verdict::Pass && changes::has_notes(report);
     let required = Sections { rates: false, outages: !is_explained, remedy: false };
     let longer = [Sections { rates: true, outages: true, ..required }, Sections { rates: true, ..required }];
     let render = |sections| (sections, render_sections(opening, report, answer, sections));

@@ -9,6 +9,7 @@ use crate::plain::counted;
 use crate::{CHECKER, EntryKind, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
 
 const INDENT: &str = "         ";
+const NOTE_INDENT: &str = "       | ";
 /// The most lines of one command's output, of the changes between two steps, and of the whole timeline.
 const MAX_OUTPUT_LINES: usize = 24;
 const MAX_CHANGE_LINES: usize = 20;
@@ -28,10 +29,40 @@ pub(super) fn timeline(page: &mut Page, report: &RunReport) {
     let is_same_block = |a: &TimelineEntry, b: &TimelineEntry| {
         is_change(a) && is_change(b) || a.tone == Tone::Output && b.tone == Tone::Output
     };
-    let blocks = entries.chunk_by(is_same_block).map(|entries| block(report, entries, page.width));
-    let text = without_middle(blocks.collect(), MAX_LINES);
-    page.text += &text;
+
+    // Notes tell a lab's story, and its expectations only test that story.
+    let hides_met_expectations = has_notes(report);
+    let mut blocks = Vec::new();
+    let mut follows_hidden_step = false;
+    for entries in entries.chunk_by(is_same_block) {
+        let first = &entries[0];
+        let is_hidden = hides_met_expectations && is_met_expectation(first);
+        if follows_hidden_step && first.tone == Tone::Note {
+            blocks.push(note_with_time(first, page.width));
+        } else if !is_hidden {
+            blocks.push(block(report, entries, page.width));
+        }
+        follows_hidden_step = is_hidden;
+    }
+
+    page.text += &without_middle(blocks, MAX_LINES);
     page.end_paragraph();
+}
+
+pub(super) fn has_notes(report: &RunReport) -> bool {
+    report.timeline.iter().any(|entry| entry.tone == Tone::Note)
+}
+
+/// Returns false for an optional expectation that gave up, which is a step of the same kind.
+fn is_met_expectation(entry: &TimelineEntry) -> bool {
+    entry.kind == EntryKind::Step(VerbKind::Expect) && entry.text.starts_with("as expected")
+}
+
+/// Renders a note whose step is hidden, so that it does not seem to belong to the line above it.
+fn note_with_time(note: &TimelineEntry, width: usize) -> String {
+    let mut page = Page { text: String::new(), width };
+    wrapped(&mut page, &format!("{:>7.1}| ", note.at_seconds), NOTE_INDENT, &note.text, style_of(note.tone));
+    page.text
 }
 
 fn is_change(entry: &TimelineEntry) -> bool {
@@ -70,7 +101,7 @@ fn row(report: &RunReport, entry: &TimelineEntry, width: usize) -> String {
     let mut page = Page { text: String::new(), width };
     let style = style_of(entry.tone);
     match entry.tone {
-        Tone::Note => wrapped(&mut page, "       | ", "       | ", &entry.text, style),
+        Tone::Note => wrapped(&mut page, NOTE_INDENT, NOTE_INDENT, &entry.text, style),
         Tone::Section => wrapped(&mut page, "\n", "", &entry.text, style),
         _ => {
             let time = format!("{:>7.1}  ", entry.at_seconds);
