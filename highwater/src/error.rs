@@ -61,6 +61,8 @@ pub enum ErrorKind {
     Invalid,
     /// The simulator itself failed. This is a bug in Highwater, or the system is out of threads.
     Internal,
+    /// A page or a shrunk scenario cannot be written.
+    Unwritable,
 }
 
 impl Error {

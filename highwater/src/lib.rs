@@ -1,4 +1,45 @@
-//! Runs Kafka failure scenarios in a deterministic simulator, from `cargo test`.
+//! Runs your async code against a simulated Kafka cluster with faults, from `cargo test`.
+//!
+//! ```no_run
+//! use std::time::Duration;
+//!
+//! use highwater::function::{Context, KafkaError, Record};
+//! use highwater::{Scenario, json};
+//!
+//! async fn copy(context: Context) -> Result<(), KafkaError> {
+//!     let producer = context.producer(&[])?;
+//!     let mut consumer = context.consumer(&[
+//!         ("group.id", "copy"),
+//!         ("auto.offset.reset", "earliest"),
+//!         ("enable.auto.commit", "false"),
+//!     ])?;
+//!     consumer.subscribe(&["in"])?;
+//!     while !context.is_stopping() {
+//!         for record in consumer.poll(Duration::from_secs(1)).await? {
+//!             producer.send(Record::to("out").value(record.value.unwrap_or_default())).await?;
+//!         }
+//!         consumer.commit().await?;
+//!     }
+//!     consumer.close().await;
+//!     Ok(())
+//! }
+//!
+//! let scenario = Scenario::builder("A copy survives a kill")
+//!     .topic("in", 3, 3)
+//!     .topic("out", 3, 3)
+//!     .client("shop", json!({ "producer": { "topic": "in" } }))
+//!     .client("copy", json!({ "function": { "restart": "1s", "delivery": { "from": "in", "to": "out" } } }))
+//!     .step(json!({ "wait": "5s..10s" }))
+//!     .step(json!({ "kill": "copy" }))
+//!     .build()?;
+//! scenario.function("copy", copy).run()?.assert_passed();
+//! # Ok::<(), highwater::Error>(())
+//! ```
+//!
+//! The code runs on madsim: the module [`function`] has the setup and the rules. `MADSIM_TEST_SEED` and `MADSIM_TEST_NUM`
+//! choose the seeds. A failure prints its seed and writes its HTML page, and [`Scenario::shrink`] reduces it.
+//!
+//! A scenario needs no code of yours:
 //!
 //! ```
 //! let report = highwater::Scenario::builtin("kill-broker-1")?.seed(7).run()?;
@@ -27,8 +68,6 @@
 //!
 //! [`Scenario::invariant`] checks a closure at every moment of a run.
 //!
-//! Your own async code can be a client of the simulated cluster: see [`function`].
-//!
 //! # Stability
 //!
 //! The items documented here are stable, and so are the keys of [`Report::to_json`]. The wording of messages is not,
@@ -48,14 +87,21 @@ mod builtin;
 #[doc(hidden)]
 pub mod cli;
 mod error;
+mod film;
 pub mod function;
+mod prepared;
 mod report;
 mod scenario;
+mod seeds;
+mod shrunk;
 mod source;
 mod sweep;
 #[cfg(feature = "test-cluster")]
 mod test_cluster;
+mod version;
 mod view;
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only commands write logs and directories"))]
+mod write;
 
 pub use builder::ScenarioBuilder;
 pub use error::{Diagnostic, Error, ErrorKind};
@@ -63,6 +109,7 @@ pub use report::{ClientStats, Ledger, Report, Verdict, Violation};
 pub use scenario::Scenario;
 #[doc(no_inline)]
 pub use serde_json::{Value, json};
+pub use shrunk::ShrunkScenario;
 pub use sweep::Sweep;
 #[cfg(feature = "test-cluster")]
 pub use test_cluster::{ClusterError, ClusterErrorKind, ClusterReport, TestCluster, TestClusterBuilder};

@@ -1,11 +1,16 @@
 //! The result of one run. These types copy from the internal report, so that the internal one can change.
 
-use std::fmt;
+use std::fmt::{self, Write};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 
 use reports::RunReport;
 use reports::scope::Counts;
 use serde_json::Value;
+
+use crate::prepared::Prepared;
+use crate::seeds::SeedNote;
 
 /// The result of [`Scenario::run`](crate::Scenario::run). `Display` prints it like `highwater run`, without colours.
 ///
@@ -19,7 +24,13 @@ use serde_json::Value;
 /// ```
 #[derive(Clone)]
 #[must_use = "a report does not fail a test by itself: call `assert_passed`"]
-pub struct Report(Box<RunReport>);
+pub struct Report {
+    run: Box<RunReport>,
+    /// Set for a failure whose page no command can write. Its closures keep no state that a panic could damage.
+    page_source: Option<Arc<AssertUnwindSafe<Arc<Prepared>>>>,
+    /// Set if the test names no seed.
+    seed_note: Option<Arc<SeedNote>>,
+}
 
 /// The outcome of a run. Each variant corresponds to an exit code of `highwater run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,13 +105,24 @@ pub struct Ledger {
 }
 
 impl Report {
-    pub(crate) fn new(report: RunReport) -> Report {
-        Report(Box::new(report))
+    pub(crate) fn new(run: RunReport) -> Report {
+        Report { run: Box::new(run), page_source: None, seed_note: None }
+    }
+
+    pub(crate) fn with_page_source(mut self, source: &Arc<Prepared>) -> Report {
+        let needs_page = !self.passed() && !source.has_command();
+        self.page_source = needs_page.then(|| Arc::new(AssertUnwindSafe(source.clone())));
+        self
+    }
+
+    pub(crate) fn with_seed_note(mut self) -> Report {
+        self.seed_note = Some(Arc::new(SeedNote::new(self.seed())));
+        self
     }
 
     /// Returns the outcome of the run.
     pub fn verdict(&self) -> Verdict {
-        match self.0.verdict {
+        match self.run.verdict {
             reports::Verdict::Pass => Verdict::Pass,
             reports::Verdict::Expectation => Verdict::Expectation,
             reports::Verdict::Violation => Verdict::Violation,
@@ -118,47 +140,70 @@ impl Report {
     }
 
     /// Panics unless the run passed. The message shows the timeline, the failure and the command that repeats the run.
+    ///
+    /// If the test names no seed, the message ends with the `MADSIM_TEST_SEED` that repeats the run. If the scenario has a
+    /// function or a closure, the run's HTML page is written to `target/PROFILE/highwater-pages`, and the message names it.
     #[track_caller]
     pub fn assert_passed(&self) {
-        assert!(self.passed(), "the run with seed {} did not pass\n\n{self}", self.seed());
+        assert!(self.passed(), "the run with seed {} did not pass\n\n{}", self.seed(), self.failure_text());
+    }
+
+    /// Writes the page of a failed run if it needs one, and returns the text for the test's panic.
+    pub(crate) fn failure_text(&self) -> String {
+        let mut text = self.to_string();
+        if let Some(source) = &self.page_source {
+            let _ = match source.write_page_of_test(self) {
+                Ok(path) => writeln!(text, "note: the page of this run is {}", path.display()),
+                Err(error) => writeln!(text, "note: this run has no page\n{error}"),
+            };
+            let _ = writeln!(
+                text,
+                "note: `scenario.seed({}).shrink(\"small.json\")` shrinks this run",
+                self.seed()
+            );
+        }
+        if let Some(note) = &self.seed_note {
+            text += &note.show();
+        }
+        text
     }
 
     /// Returns what the verdict covers, such as `2,817 acknowledged, all present; 1 of 1 faults applied`.
     pub fn summary(&self) -> String {
-        self.0.summary()
+        self.run.summary()
     }
 
     /// Returns what has become of the acknowledged messages. [`Report::to_json`] has it by producer and topic.
     pub fn ledger(&self) -> Ledger {
         let Counts { acknowledged, present, lost, unchecked, missed, expired, compacted, deleted, .. } =
-            self.0.counts();
+            self.run.counts();
         Ledger { acknowledged, present, removed: expired + compacted + deleted, lost, unchecked, missed }
     }
 
     /// Returns the seed of the run.
     pub fn seed(&self) -> u64 {
-        self.0.seed
+        self.run.seed
     }
 
     /// Returns a hash of every frame, timer and disk operation. Equal digests mean identical runs.
     pub fn digest(&self) -> &str {
-        &self.0.digest
+        &self.run.digest
     }
 
     /// Returns the simulated duration of the run.
     pub fn virtual_time(&self) -> Duration {
-        Duration::from_secs_f64(self.0.virtual_seconds.max(0.0))
+        Duration::from_secs_f64(self.run.virtual_seconds.max(0.0))
     }
 
     /// Returns the shell command that repeats the run. A scenario with a [function](crate::function) or with the
     /// closure of an invariant has none, and gets the Rust expression instead.
     pub fn command(&self) -> &str {
-        &self.0.reproduce
+        &self.run.reproduce
     }
 
     /// Returns everything that the checkers found, including anomalies that the scenario allows.
     pub fn violations(&self) -> Vec<Violation> {
-        let violations = self.0.violations.iter().map(|violation| Violation {
+        let violations = self.run.violations.iter().map(|violation| Violation {
             name: violation.name.clone(),
             subject: violation.subject.clone(),
             guaranteed: violation.guaranteed,
@@ -170,7 +215,7 @@ impl Report {
 
     /// Returns the counts of a client, or `None` if the scenario has no client with this name.
     pub fn client(&self, name: &str) -> Option<ClientStats> {
-        self.0.clients.get(name).map(|client| ClientStats {
+        self.run.clients.get(name).map(|client| ClientStats {
             sent: client.sent,
             acked: client.acked,
             failed: client.failed,
@@ -183,13 +228,13 @@ impl Report {
 
     /// Returns the document of `highwater run --json`, which `docs/output.md` describes.
     pub fn to_json(&self) -> Value {
-        serde_json::to_value(reports::json::document(&self.0)).expect("a report has only string keys")
+        serde_json::to_value(reports::json::document(&self.run)).expect("a report has only string keys")
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let styled = reports::terminal::render(&self.0);
+        let styled = reports::terminal::render(&self.run);
         // Test output ends up in CI logs, where text from a scenario must not be read as a workflow command.
         write!(f, "{}", anstream::adapter::strip_str(&reports::plain::escape_workflow_commands(&styled)))
     }

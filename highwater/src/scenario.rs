@@ -5,16 +5,22 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use scenario::ScenarioFile;
 use scenario::program::ProgramHost;
 use scenario::text::{quote_argument, quote_path};
 use serde_json::Value;
-use sim::runner::{self, CustomInvariant, Outcome, RunOptions};
+use sim::runner::CustomInvariant;
 use world::program::function::Function;
 
 use crate::function::{self, Context};
-use crate::{ClusterView, Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
+use crate::prepared::Prepared;
+use crate::seeds;
+use crate::{ClusterView, Error, ErrorKind, Report, ScenarioBuilder, ShrunkScenario, Sweep, source};
+
+/// The default of `highwater shrink --budget`.
+const SHRINK_BUDGET: Duration = Duration::from_secs(110);
 
 /// A validated scenario, with the seed, variant and overrides to run it with.
 ///
@@ -83,7 +89,7 @@ impl Scenario {
         }
     }
 
-    /// Sets the seed. Without one, each [`run`](Scenario::run) draws a new seed, which its report contains.
+    /// Sets the seed. Without one, [`run`](Scenario::run) reads `MADSIM_TEST_SEED`, or else draws a new seed.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Scenario {
         self.seed = Some(seed);
@@ -134,7 +140,7 @@ impl Scenario {
     /// Supplies the code of the client `name`, which has the kind `function`. It replaces any earlier one for that name.
     ///
     /// `main` is called for each start of each instance. The process exits with code 0 if it returns `Ok`, and crashes
-    /// if it returns `Err` or one of its tasks panics. The module [`function`] has an example.
+    /// if it returns `Err` or one of its tasks panics. The module [`function`] has the rules.
     #[must_use]
     pub fn function<F, R, E>(mut self, name: &str, main: F) -> Scenario
     where
@@ -172,19 +178,74 @@ impl Scenario {
         self
     }
 
-    /// Simulates the scenario once, on the calling thread.
+    /// Simulates the scenario, and returns the report of the run.
+    ///
+    /// Unless a [`seed`](Scenario::seed) is set, madsim's environment variables choose the seeds:
+    ///
+    /// - `MADSIM_TEST_SEED` is the first seed. By default it is random.
+    /// - `MADSIM_TEST_NUM` is the number of consecutive seeds to try, by default 1. The report is that of the first run
+    ///   that does not pass, or else that of the last run.
     ///
     /// # Errors
     ///
-    /// Fails if the variant, an override or a mutant is invalid, or if a function is missing or blocks its thread. A
-    /// run that does not pass is not an error: see [`Report::assert_passed`].
+    /// Fails if the variant, an override, a mutant or one of these variables is invalid, or if a function is missing or
+    /// blocks its thread. A run that does not pass is not an error: see [`Report::assert_passed`].
     pub fn run(&self) -> Result<Report, Error> {
-        self.prepare()?.report(self.seed.unwrap_or_else(source::random_seed))
+        self.run_prepared(&self.prepare()?)
+    }
+
+    /// Like [`run`](Scenario::run), and writes the HTML page of the reported run, whatever its verdict.
+    ///
+    /// # Errors
+    ///
+    /// Fails like `run`, and also if the seed does not repeat its run or `path` cannot be written.
+    pub fn run_with_page(&self, path: impl AsRef<Path>) -> Result<Report, Error> {
+        let prepared = self.prepare()?;
+        let report = self.run_prepared(&prepared)?;
+        prepared.write_page(&report, path.as_ref())?;
+        Ok(report)
+    }
+
+    /// Reduces a failing run to a small scenario with the same failure, and writes it to `path`, like `highwater shrink`.
+    ///
+    /// The seed is chosen as by [`run`](Scenario::run). Shrinking uses all cores, and stops after 110 seconds.
+    ///
+    /// ```no_run
+    /// let scenario = highwater::Scenario::from_file("tests/failover.json")?;
+    /// let shrunk = scenario.seed(5).shrink("tests/small.json")?;
+    /// println!("{shrunk}");
+    /// assert!(!shrunk.scenario().run()?.passed());
+    /// # Ok::<(), highwater::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails like `run`, and also if the run passes, its failure does not repeat, or `path` cannot be written.
+    pub fn shrink(&self, path: impl AsRef<Path>) -> Result<ShrunkScenario, Error> {
+        self.shrink_within(path, SHRINK_BUDGET)
+    }
+
+    /// Like [`shrink`](Scenario::shrink), but writes the smallest scenario so far once `budget` of real time is spent.
+    pub fn shrink_within(&self, path: impl AsRef<Path>, budget: Duration) -> Result<ShrunkScenario, Error> {
+        let path = path.as_ref();
+        let prepared = self.prepare()?;
+        let report = self.run_prepared(&prepared)?;
+        let (shrunk, saved) = prepared.write_shrunk(&report, path, budget)?;
+
+        // The variant, the overrides and the mutants are in the file by now.
+        let file = scenario::parse(path, saved.text).map_err(Error::from_load)?;
+        let mut small = Scenario::new(file, Some(quote_path(path))).seed(report.seed());
+        small.functions.clone_from(&self.functions);
+        small.invariants.clone_from(&self.invariants);
+        if let Some(host) = &self.file.program_host {
+            small = small.allow_programs(&host.supervisor.executable);
+        }
+        Ok(ShrunkScenario::new(small, path, &shrunk, &saved.shows))
     }
 
     /// Simulates the scenario once for each seed, on all cores.
     ///
-    /// Unlike `highwater sweep`, this runs only the selected variant.
+    /// Unlike `highwater sweep`, this runs only the selected variant. madsim's variables do not change its seeds.
     ///
     /// # Errors
     ///
@@ -200,7 +261,14 @@ impl Scenario {
         Sweep::run(&self.prepare()?, seeds)
     }
 
-    fn prepare(&self) -> Result<Prepared, Error> {
+    fn run_prepared(&self, prepared: &Arc<Prepared>) -> Result<Report, Error> {
+        match self.seed {
+            Some(seed) => prepared.report(seed),
+            None => prepared.first_failure_or_last(seeds::from_environment()?),
+        }
+    }
+
+    fn prepare(&self) -> Result<Arc<Prepared>, Error> {
         let variant = self.variant.as_deref();
         let (mut scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
         scenario.functions.extend(self.functions.clone());
@@ -228,7 +296,15 @@ impl Scenario {
         }
         let arguments = arguments + scenario.allow_flag();
         self.check_invariant_names(&scenario)?;
-        Ok(Prepared { scenario, invariants: self.invariants.clone(), program, arguments })
+        Ok(Arc::new(Prepared {
+            scenario,
+            file: self.file.clone(),
+            variant: self.variant.clone(),
+            overrides,
+            invariants: self.invariants.clone(),
+            program,
+            arguments,
+        }))
     }
 
     /// Reports and proofs tell invariants apart by their names.
@@ -254,41 +330,5 @@ impl fmt::Debug for Scenario {
             .field("functions", &self.functions.keys())
             .field("invariants", &self.invariants)
             .finish()
-    }
-}
-
-/// A scenario with all options applied, ready to run with any seed.
-pub(crate) struct Prepared {
-    scenario: scenario::Scenario,
-    invariants: Vec<CustomInvariant>,
-    /// The parts of the command line before and after `--seed`.
-    program: String,
-    arguments: String,
-}
-
-impl Prepared {
-    /// Runs once, without the further runs that explain violations.
-    pub(crate) fn unexplained_report(&self, seed: u64) -> Result<reports::RunReport, Error> {
-        Ok(self.simulate(&self.options(seed))?.report)
-    }
-
-    pub(crate) fn report(&self, seed: u64) -> Result<Report, Error> {
-        let options = self.options(seed);
-        let mut outcome = self.simulate(&options)?;
-        search::investigate(&self.scenario, &options, &mut outcome, search::Effort::Causes)
-            .map_err(|error| Error::from_run(&error, &options.reproduce))?;
-        Ok(Report::new(outcome.report))
-    }
-
-    fn simulate(&self, options: &RunOptions) -> Result<Outcome, Error> {
-        runner::run(&self.scenario, options).map_err(|error| Error::from_run(&error, &options.reproduce))
-    }
-
-    fn options(&self, seed: u64) -> RunOptions {
-        let reproduce = match self.scenario.functions.is_empty() && self.invariants.is_empty() {
-            true => format!("{} --seed {seed}{}", self.program, self.arguments),
-            false => format!("scenario.seed({seed}).run()"),
-        };
-        RunOptions { reproduce, invariants: self.invariants.clone(), ..RunOptions::of_seed(seed) }
     }
 }

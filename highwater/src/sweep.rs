@@ -1,13 +1,13 @@
 //! Runs one scenario with many seeds.
 
 use std::ops::RangeInclusive;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use rayon::prelude::*;
 use search::sweep::invariants::{InvariantSummary, InvariantTotals};
 
-use crate::scenario::Prepared;
+use crate::prepared::Prepared;
 use crate::{Error, ErrorKind, Report};
 
 /// Maximum number of failed seeds that [`Sweep::assert_passed`] lists.
@@ -24,7 +24,7 @@ pub struct Sweep {
 }
 
 impl Sweep {
-    pub(crate) fn run(scenario: &Prepared, seeds: RangeInclusive<u64>) -> Result<Sweep, Error> {
+    pub(crate) fn run(scenario: &Arc<Prepared>, seeds: RangeInclusive<u64>) -> Result<Sweep, Error> {
         let runs = (seeds.end() - seeds.start()).saturating_add(1);
         // The sweep of the command line would install a handler for Ctrl-C in the host process.
         let threads = search::sweep::pool::threads(0).map_err(|error| {
@@ -85,7 +85,8 @@ impl Sweep {
         self.first_failure.as_ref()
     }
 
-    /// Panics unless the sweep passed. The message lists the failed seeds and shows the report of the first.
+    /// Panics unless the sweep passed. The message lists the failed seeds and shows the first as
+    /// [`Report::assert_passed`] does.
     #[track_caller]
     pub fn assert_passed(&self) {
         let Some(report) = &self.first_failure else {
@@ -98,6 +99,7 @@ impl Sweep {
         let seeds: Vec<String> =
             self.failed_seeds.iter().take(MAX_LISTED_SEEDS).map(u64::to_string).collect();
         let more = if failed > MAX_LISTED_SEEDS { ", ..." } else { "" };
+        let report = report.failure_text();
         panic!("{failed} of {} runs did not pass (seeds {}{more})\n\n{report}", self.runs, seeds.join(", "));
     }
 }

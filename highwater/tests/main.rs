@@ -37,6 +37,7 @@ mod kills;
 mod layers;
 mod lessons;
 mod library;
+mod library_failures;
 mod live;
 #[cfg(unix)]
 mod live_programs;

@@ -2,14 +2,13 @@
 
 use std::path::Path;
 
-use history::film::document::FilmMetadata;
 use scenario::Scenario;
 use sim::runner::Outcome;
 use wire::{Codecs, Compression};
 
-use super::record;
 use super::run::RunArgs;
 use super::write::{self, Readers};
+pub use crate::film::text;
 
 /// Writes the requested files. A compressed film is plain gzip, which browsers and `gunzip` can read.
 pub fn write(
@@ -47,15 +46,6 @@ pub fn write(
         bytes = compressed.map_err(|error| format!("error: --film {}: {error}", path.display()))?;
     }
     save(path, &bytes)
-}
-
-/// Serializes the film of a run as JSON.
-pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) -> Result<String, String> {
-    let film = outcome.film.as_ref().ok_or("error: the run was not filmed")?;
-    let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
-    let about =
-        FilmMetadata { program: &record::build(), scenario: &drawn, text, set, report: &outcome.report };
-    Ok(story::film_to_json(film, &about))
 }
 
 /// Writes an output file.

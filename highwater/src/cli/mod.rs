@@ -55,7 +55,6 @@ mod ui;
 mod up;
 mod verbosity;
 mod wait;
-mod write;
 
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -67,6 +66,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use scenario::{Implementation, LoadError, Scenario, ScenarioFile};
 
 use self::file_kind::FileKind;
+use crate::write;
 use crate::{Error, ErrorKind, source};
 
 /// Exit code for bad usage, or a file that cannot be read or written.

@@ -13,10 +13,7 @@ use wire::sorted::SortedSet;
 
 use super::changes::Changes;
 use super::film;
-
-/// Size above which a page omits its frames. Pages are attached to mails and issues, and CI systems keep them
-/// for months.
-const MAX_PAGE_BYTES: usize = 1_000_000;
+pub use crate::film::render_page;
 
 /// A failed run and its page.
 pub struct Page {
@@ -92,24 +89,6 @@ fn describe_cause(report: &RunReport, mismatch: Option<&Mismatch>) -> Vec<String
     let open = report.outages.iter().find(|it| !it.ended && !it.causes().is_empty());
     let open = open.map(|it| format!("{}. Why: {}.", outage::summary(it), outage::because(it.causes())));
     open.into_iter().chain(report.proof.as_ref().map(Proof::sentence)).collect()
-}
-
-/// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
-pub fn render_page(
-    scenario: &scenario::Scenario,
-    text: &str,
-    set: &[String],
-    outcome: &mut runner::Outcome,
-) -> Result<String, String> {
-    let page = ::page::page(&[&film::text(scenario, text, set, outcome)?], None);
-    if page.len() <= MAX_PAGE_BYTES {
-        return Ok(page);
-    }
-    if let Some(film) = &mut outcome.film {
-        film.frames.clear();
-        film.facts.iter_mut().for_each(|fact| fact.frame = None);
-    }
-    Ok(::page::page(&[&film::text(scenario, text, set, outcome)?], None))
 }
 
 /// Returns a file name such as `orders-seed-17.html`, with the name of the case if its scenario has several.

@@ -1,6 +1,6 @@
 //! `--allow-programs`: the permission to execute the commands that a scenario names.
 
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
@@ -52,31 +52,4 @@ pub fn flag_for(document: &Value) -> &'static str {
     let clients = document["clients"].as_object().into_iter().flat_map(|clients| clients.values());
     let mut kinds = clients.filter_map(Value::as_object).flat_map(|client| client.keys());
     if kinds.any(|kind| scenario::format::runs_executable(kind)) { " --allow-programs" } else { "" }
-}
-
-/// Prepares a document for being saved as `path`: sets each program's `dir` so that it starts where it does under `host`.
-/// Returns the host for the saved file.
-pub fn relocate(document: &mut Value, host: &ProgramHost, path: &Path) -> Arc<ProgramHost> {
-    let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let new_host = self::host(folder.unwrap_or(Path::new(".")));
-    let clients = document.get_mut("clients").and_then(Value::as_object_mut).into_iter().flatten();
-    let kinds = clients.filter_map(|(_, client)| client.as_object_mut()).flatten();
-    let with_dir = kinds.filter(|(kind, _)| matches!(kind.as_str(), "program" | "postgres"));
-    for program in with_dir.filter_map(|(_, program)| program.as_object_mut()) {
-        let dir = host.working_dir.join(program.get("dir").and_then(Value::as_str).unwrap_or("."));
-        let dir = relative_path(&new_host.working_dir, &dir.canonicalize().unwrap_or(dir));
-        if dir.as_os_str().is_empty() {
-            program.shift_remove("dir");
-        } else {
-            program.insert("dir".to_owned(), dir.to_string_lossy().into());
-        }
-    }
-    new_host
-}
-
-/// Returns the path that leads from one canonical directory to another.
-fn relative_path(from: &Path, to: &Path) -> PathBuf {
-    let common = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
-    let up = from.components().skip(common).map(|_| Component::ParentDir);
-    up.chain(to.components().skip(common)).collect()
 }

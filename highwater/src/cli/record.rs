@@ -15,6 +15,7 @@ use world::time::SimTime;
 
 use super::apache::KafkaArgs;
 use super::programs::Permission;
+pub use crate::version::{VERSION, build};
 
 /// Version of the file format.
 const FORMAT: u64 = 1;
@@ -64,14 +65,6 @@ impl RecordedKafka {
             later: later.map(|it| (it.version().to_owned(), it.fingerprint().to_owned())).collect(),
         })
     }
-}
-
-/// The version and the build identity, a hash of the sources (`highwater/build.rs`).
-pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (build ", env!("HIGHWATER_BUILD"), ")");
-
-/// Returns the name of this build, as `--version` prints it. It is the same in every profile.
-pub fn build() -> String {
-    format!("highwater {VERSION}")
 }
 
 impl Record {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use clap::Args;
 use clap::builder::ArgPredicate;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use reports::{RunReport, Verdict};
-use serde_json::{Value, json};
+use reports::RunReport;
+use serde_json::Value;
 
 use super::apache::{self, KafkaArgs};
 use super::changes::{Changes, warn_of_overrides};
@@ -19,9 +19,8 @@ use super::sweep::parse_budget;
 use super::{INTERRUPTED, files, json, load_file, out, programs, replay};
 use scenario::program::ProgramHost;
 use scenario::text::quote_path;
-use search::shrink::{self, Goal, Limits, Progress, Shrunk, Target, reduce};
+use search::shrink::{FailedRun, Goal, Limits, Progress, Shrunk, ShrunkFile, Target};
 use search::sweep::pool;
-use sim::runner::steps::chaos;
 use world::ObservedNodes;
 
 /// A result with more steps than this is hard to read, so a hint is printed.
@@ -75,8 +74,13 @@ pub struct Origin {
 }
 
 impl Origin {
-    fn target(&self) -> Target {
-        Target { seed: self.seed, program_host: self.program_host.clone(), kafka: self.kafka.clone() }
+    fn failed_run(&self) -> FailedRun<'_> {
+        let target = Target {
+            program_host: self.program_host.clone(),
+            kafka: self.kafka.clone(),
+            ..Target::of_seed(self.seed)
+        };
+        FailedRun { name: &self.name, document: &self.document, target, reproduce: &self.reproduce }
     }
 }
 
@@ -103,20 +107,13 @@ fn minimize(
     limits: Limits,
     progress_bar: &ProgressBar,
 ) -> Result<(Goal, Shrunk), String> {
-    let (document, report, goal) = with_fixed_steps(origin, violation)?;
     let mut on_progress = |p: &Progress| {
         progress_bar.set_position(p.attempts);
         progress_bar.set_message(progress_message(p));
     };
-    let shrunk = shrink::shrink(&document, report, &origin.target(), &goal, limits, &mut on_progress);
+    let result = origin.failed_run().minimize(violation, limits, &mut on_progress);
     progress_bar.finish_and_clear();
-    let Some(shrunk) = shrunk else {
-        return Err(format!(
-            "error: the run no longer shows {goal} once its steps have fixed times\n  = help: reproduce the original run: {}",
-            origin.reproduce
-        ));
-    };
-    Ok((goal, shrunk))
+    result
 }
 
 /// Returns the path of the output file.
@@ -191,88 +188,6 @@ fn is_record(path: &Path) -> bool {
     }
 }
 
-/// Returns the run to shrink, with chaos replaced by the steps that it executed and swarm by the values that
-/// it chose.
-fn with_fixed_steps(origin: &Origin, violation: Option<&str>) -> Result<(Value, RunReport, Goal), String> {
-    let help = format!("  = help: {}", origin.reproduce);
-    let run = |document: &Value| {
-        reduce::attempt(document, &origin.target(), None)
-            .map_err(|error| format!("{error}\n  = note: the scenario cannot be run\n{help}"))
-    };
-    let attempt = run(&origin.document)?;
-    let report = &attempt.report;
-    let goal = Goal::from_run(&attempt, violation).ok_or_else(|| match violation {
-        Some(name) => {
-            let found: Vec<&str> =
-                report.violations.iter().map(|v| v.invariant().unwrap_or(&v.name)).collect();
-            let found = if found.is_empty() { "nothing".to_owned() } else { found.join(", ") };
-            format!("error: the run does not show {name}; its checkers found {found}\n{help}")
-        }
-        None => {
-            let error =
-                format!("error: the run ends with {}: there is nothing to shrink", report.verdict.name());
-            match report.counts().lost {
-                0 => format!("{error}\n{help}"),
-                _ => format!(
-                    "{error}\n  = help: to shrink its loss of acknowledged messages, add --fail-on-loss"
-                ),
-            }
-        }
-    })?;
-    // The values that a swarm chose must not change when other parts are removed.
-    let document = chaos::fixed(&chaos::with_drawn_options(&origin.document, report), &report.schedule)
-        .map_err(|error| {
-            format!("error: the chaos faults cannot be converted to fixed steps: {error}\n{help}")
-        })?;
-    if document == origin.document {
-        return Ok((document, attempt.report, goal));
-    }
-    let attempt = run(&document)?;
-    if goal.is_reproduced_by(&attempt) {
-        return Ok((document, attempt.report, goal));
-    }
-    without_cover(origin, document, &goal).ok_or_else(|| {
-        format!("error: the run no longer shows {goal} once the chaos faults are fixed steps\n{help}")
-    })
-}
-
-/// Fallback for fixed steps that do not reproduce the goal. Chaos marks a step as `covered` if it chose the
-/// target so that the data loss exempts nothing, and this is evaluated again when the step runs. If the
-/// result differs, power losses are replaced by kills. If that fails too, the violation is still found but
-/// exempt, so `finally` is changed to allow no violations.
-fn without_cover(origin: &Origin, document: Value, goal: &Goal) -> Option<(Value, RunReport, Goal)> {
-    let shows = |document: &Value, goal: &Goal| {
-        let attempt = reduce::attempt(document, &origin.target(), None).ok()?;
-        goal.is_reproduced_by(&attempt).then_some(attempt.report)
-    };
-    let mut killed = document.clone();
-    for step in killed["steps"].as_array_mut()?.iter_mut().filter_map(Value::as_object_mut) {
-        if let Some(target) = step.shift_remove("power_off") {
-            step.shift_remove("unsynced");
-            step.shift_remove("covered");
-            step.insert("kill".to_owned(), target);
-        }
-    }
-    if let Some(report) = shows(&killed, goal) {
-        return Some((killed, report, goal.clone()));
-    }
-    let mut strict = document;
-    strict["finally"]["violations"] = json!([]);
-    let (name, _) = goal.violation.clone()?;
-    let violation = Some((name, false));
-    let goal = Goal {
-        verdict: Verdict::Violation,
-        violation,
-        invariant: None,
-        exemption: None,
-        lacks_finding: false,
-        assertion: None,
-        cause: None,
-    };
-    let report = shows(&strict, &goal)?;
-    Some((strict, report, goal))
-}
-
 fn progress_bar(json: bool) -> ProgressBar {
     let progress_bar = if std::io::stderr().is_terminal() && !json {
         ProgressBar::new_spinner()
@@ -293,28 +208,12 @@ fn progress_message(p: &Progress) -> String {
 
 /// Runs the shrunk scenario once more, and writes it. Returns the report of that run, and what the run shows. Its figures
 /// differ from those of the original run.
-fn save(
-    path: &Path,
-    mut document: Value,
-    origin: &Origin,
-    goal: &Goal,
-) -> Result<(RunReport, String), String> {
-    let mut target = origin.target();
-    if let Some(host) = &mut target.program_host {
-        *host = programs::relocate(&mut document, host, path);
-    }
-
-    let verified = reduce::attempt(&document, &target, None).ok().filter(|run| goal.is_reproduced_by(run));
-    let Some(run) = verified else {
-        return Err(format!("error: the shrunk scenario does not show {goal}: this is a bug in Highwater"));
-    };
-    let shows = goal.describe(&run);
-
-    let text = shrink::write::text(&with_origin(document, origin, &shows));
+fn save(path: &Path, document: Value, origin: &Origin, goal: &Goal) -> Result<(RunReport, String), String> {
+    let ShrunkFile { text, report, shows } = origin.failed_run().file_for(path, document, goal)?;
     super::write::scenario(path, &text).map_err(|e| {
         format!("error: {} cannot be written: {e}\n  = help: name a file with --out", path.display())
     })?;
-    Ok((run.report, shows))
+    Ok((report, shows))
 }
 
 fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Result<(), String> {
@@ -362,23 +261,4 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
     let _ = writeln!(page, "{reproduce}");
     out::plain(&page);
     Ok(())
-}
-
-/// Adds the scenario's origin to its `about` text.
-fn with_origin(document: Value, origin: &Origin, shows: &str) -> Value {
-    let mut with_origin = serde_json::Map::new();
-    let release = origin.kafka.as_ref().and_then(|nodes| nodes.distribution.as_ref());
-    let nodes = release.map_or(String::new(), |release| format!(" on Apache Kafka {}", release.version()));
-    let about = format!("Shrunk from {} with seed {}{nodes}. Shows {shows}.", origin.name, origin.seed);
-    for (key, value) in document.as_object().into_iter().flatten() {
-        match key.as_str() {
-            "$schema" | "about" | "from" => {}
-            "title" => {
-                with_origin.insert("title".to_owned(), value.clone());
-                with_origin.insert("about".to_owned(), about.clone().into());
-            }
-            _ => drop(with_origin.insert(key.clone(), value.clone())),
-        }
-    }
-    Value::Object(with_origin)
 }

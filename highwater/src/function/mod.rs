@@ -3,41 +3,7 @@
 //! The scenario declares a client of the kind `function`, and [`Scenario::function`](crate::Scenario::function) supplies
 //! its code. Faults act on it as on any process, and its `delivery` is checked like that of a program.
 //!
-//! ```no_run
-//! use std::time::Duration;
-//!
-//! use highwater::function::{Context, KafkaError, Record};
-//! use highwater::{Scenario, json};
-//!
-//! async fn copy(context: Context) -> Result<(), KafkaError> {
-//!     let producer = context.producer(&[])?;
-//!     let mut consumer = context.consumer(&[
-//!         ("group.id", "copy"),
-//!         ("auto.offset.reset", "earliest"),
-//!         ("enable.auto.commit", "false"),
-//!     ])?;
-//!     consumer.subscribe(&["in"])?;
-//!     while !context.is_stopping() {
-//!         for record in consumer.poll(Duration::from_secs(1)).await? {
-//!             producer.send(Record::to("out").value(record.value.unwrap_or_default())).await?;
-//!         }
-//!         consumer.commit().await?;
-//!     }
-//!     consumer.close().await;
-//!     Ok(())
-//! }
-//!
-//! let scenario = Scenario::builder("A copy survives a kill")
-//!     .topic("in", 3, 3)
-//!     .topic("out", 3, 3)
-//!     .client("shop", json!({ "producer": { "topic": "in" } }))
-//!     .client("copy", json!({ "function": { "restart": "1s", "delivery": { "from": "in", "to": "out" } } }))
-//!     .step(json!({ "wait": "5s..10s" }))
-//!     .step(json!({ "kill": "copy" }))
-//!     .build()?;
-//! scenario.function("copy", copy).sweep(1..=50)?.assert_passed();
-//! # Ok::<(), highwater::Error>(())
-//! ```
+//! The [crate's documentation](crate) begins with an example.
 //!
 //! # The runtime
 //!

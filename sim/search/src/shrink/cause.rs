@@ -10,11 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::{Cause, CauseKind, OutageKind, OutageReport, RunReport, Setting};
+use reports::{Cause, CauseKind, InvariantOutcome, OutageKind, OutageReport, RunReport, Setting};
 use scenario::condition::Input;
 use scenario::{Condition, Scenario, Subject, Verb};
 
-use super::goal::Goal;
+use super::goal::{Goal, mask_numbers};
 
 /// The circumstances of a failure that Kafka itself can have.
 #[derive(Debug)]
@@ -27,6 +27,9 @@ pub(super) struct Circumstances {
     outages: Vec<(Subject, Option<OutageShape>)>,
     /// Why the cluster was not in the expected state. `None` if the goal is a finding.
     unmet: Option<UnmetShape>,
+    /// The error of each broken closure, with its numbers masked. A closure may also fail because a client or a topic has
+    /// been removed, and only its error tells that apart.
+    closure_errors: BTreeMap<String, String>,
 }
 
 /// The kind and the deciding setting of each link in a chain of causes.
@@ -81,6 +84,7 @@ impl Circumstances {
             exemptions: report.violations.iter().filter_map(|finding| finding.reason.clone()).collect(),
             outages: failed.iter().map(outage).collect(),
             unmet: goal.cause.as_ref().map(|_| unmet(report)),
+            closure_errors: closure_errors(report).collect(),
         })
     }
 
@@ -92,7 +96,10 @@ impl Circumstances {
         let has_outages =
             self.outages.iter().all(|(subject, shape)| longest_outage(report, subject) == *shape);
         let is_unmet_alike = self.unmet.as_ref().is_none_or(|shape| unmet(report) == *shape);
+        let has_errors =
+            closure_errors(report).all(|(name, error)| self.closure_errors.get(&name) == Some(&error));
         has_copies
+            && has_errors
             && has_outages
             && is_unmet_alike
             && exemptions.all(|reason| self.exemptions.contains(reason))
@@ -110,6 +117,15 @@ fn copies(report: &RunReport) -> BTreeMap<Replicated, usize> {
         copies.insert(Replicated::Quorum(option.clone()), ids.split(',').count());
     }
     copies
+}
+
+fn closure_errors(report: &RunReport) -> impl Iterator<Item = (String, String)> {
+    // A closure has no line in the file.
+    let closures = report.invariants.iter().filter(|invariant| invariant.line == 0);
+    closures.filter_map(|closure| match &closure.outcome {
+        InvariantOutcome::Broken { found, .. } => Some((closure.name.clone(), mask_numbers(found))),
+        _ => None,
+    })
 }
 
 fn longest_outage(report: &RunReport, subject: &Subject) -> Option<OutageShape> {

@@ -201,7 +201,7 @@ impl std::fmt::Display for Goal {
 
 /// Returns the first line with its numbers masked, because nodes, offsets and times change as a scenario
 /// shrinks.
-fn mask_numbers(reason: &str) -> String {
+pub(super) fn mask_numbers(reason: &str) -> String {
     let line = reason.lines().next().unwrap_or_default();
     let mut text = String::new();
     for c in line.chars() {

@@ -101,8 +101,11 @@ fn partitions(file: &Value, all: &mut Vec<Value>) {
     }
 }
 
+/// Returns true if the client is an executable or a user's async function.
 fn is_program(file: &Value, client: &str) -> bool {
-    keys(&file["clients"][client]).iter().any(|kind| scenario::format::runs_executable(kind))
+    keys(&file["clients"][client])
+        .iter()
+        .any(|kind| kind == "function" || scenario::format::runs_executable(kind))
 }
 
 fn changed(file: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {

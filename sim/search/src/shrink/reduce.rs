@@ -9,7 +9,9 @@ use scenario::program::ProgramHost;
 use scenario::{Duration, LoadError, Scenario, VerbKind};
 use serde_json::{Value, json};
 use sim::runner::environment::apache;
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, CustomInvariant, RunError, RunOptions};
+use wire::sorted::SortedMap;
+use world::program::function::Function;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::cause::Circumstances;
@@ -25,12 +27,16 @@ pub struct Target {
     pub program_host: Option<Arc<ProgramHost>>,
     /// Set if the nodes are Apache Kafka's.
     pub kafka: Option<world::ObservedNodes>,
+    /// The code of the clients of the kind `function`, by their names.
+    pub functions: SortedMap<String, Function>,
+    /// The invariants that closures check.
+    pub invariants: Vec<CustomInvariant>,
 }
 
 impl Target {
     /// Returns the target for a scenario without programs.
     pub fn of_seed(seed: u64) -> Target {
-        Target { seed, program_host: None, kafka: None }
+        Target { seed, program_host: None, kafka: None, functions: SortedMap::new(), invariants: Vec::new() }
     }
 }
 
@@ -91,7 +97,7 @@ pub fn attempt(
     if let Some(limit) = limit {
         scenario.lower_limit(limit);
     }
-    let options = RunOptions::of_seed(target.seed);
+    let options = RunOptions { invariants: target.invariants.clone(), ..RunOptions::of_seed(target.seed) };
     let outcome = runner::run(&scenario, &options)?;
     Ok(outcome.into())
 }
@@ -100,7 +106,10 @@ fn parse(document: &Value, target: &Target) -> Result<Scenario, LoadError> {
     let mut file =
         scenario::parse_generated_on("shrunk.json".as_ref(), document.to_string(), target.kafka.as_ref())?;
     file.program_host.clone_from(&target.program_host);
-    apache::checked_scenario(&file)
+
+    let mut scenario = apache::checked_scenario(&file)?;
+    scenario.functions.clone_from(&target.functions);
+    Ok(scenario)
 }
 
 /// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps

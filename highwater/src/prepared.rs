@@ -1,0 +1,190 @@
+//! Runs, films and shrinks a scenario whose options have been applied.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use scenario::ScenarioFile;
+use search::shrink::{FailedRun, Limits, Shrunk, ShrunkFile, Target};
+use sim::runner::{self, CustomInvariant, Outcome, RunOptions};
+
+use crate::seeds::SeedNote;
+use crate::{Error, ErrorKind, Report, film, write};
+
+/// The folder for the pages of failed tests, in `target/PROFILE`.
+const PAGES_FOLDER: &str = "highwater-pages";
+/// The length of a test's name in that of its page. Most file systems allow 255 bytes in all.
+const MAX_NAME_CHARS: usize = 100;
+
+/// A scenario with all options applied, ready to run with any seed.
+pub(crate) struct Prepared {
+    pub scenario: scenario::Scenario,
+    pub file: Arc<ScenarioFile>,
+    pub variant: Option<String>,
+    /// These include the overrides that enable mutants.
+    pub overrides: Vec<String>,
+    pub invariants: Vec<CustomInvariant>,
+    /// The parts of the command line before and after `--seed`.
+    pub program: String,
+    pub arguments: String,
+}
+
+impl Prepared {
+    /// Returns true if `highwater run` can repeat a run, because the scenario needs no Rust code.
+    pub(crate) fn has_command(&self) -> bool {
+        self.scenario.functions.is_empty() && self.invariants.is_empty()
+    }
+
+    /// Runs once, without the further runs that explain violations.
+    pub(crate) fn unexplained_report(&self, seed: u64) -> Result<reports::RunReport, Error> {
+        Ok(self.simulate(&self.options(seed))?.report)
+    }
+
+    pub(crate) fn report(self: &Arc<Self>, seed: u64) -> Result<Report, Error> {
+        let options = self.options(seed);
+        let outcome = self.explain(&options, self.simulate(&options)?)?;
+        Ok(Report::new(outcome.report).with_page_source(self))
+    }
+
+    /// Runs the seeds of a test that names none. As in madsim, they run in order until one fails.
+    pub(crate) fn first_failure_or_last(
+        self: &Arc<Self>,
+        seeds: RangeInclusive<u64>,
+    ) -> Result<Report, Error> {
+        let last = *seeds.end();
+        for seed in seeds {
+            let with_note = |error: Error| {
+                let message = format!("{error}\n{}", SeedNote::new(seed).show());
+                Error { message, ..error }
+            };
+
+            let options = self.options(seed);
+            let outcome = self.simulate(&options).map_err(with_note)?;
+            if seed == last || outcome.report.verdict != reports::Verdict::Pass {
+                let outcome = self.explain(&options, outcome).map_err(with_note)?;
+                return Ok(Report::new(outcome.report).with_page_source(self).with_seed_note());
+            }
+        }
+        unreachable!("a test has at least one seed")
+    }
+
+    /// Writes the page of a failed test among Cargo's outputs, and returns its path.
+    pub(crate) fn write_page_of_test(&self, report: &Report) -> Result<PathBuf, Error> {
+        // Cargo names its target directory only at compile time, but it puts each test in `target/PROFILE/deps`.
+        let mut folder =
+            std::env::current_exe().map_err(|error| unwritable(Path::new(PAGES_FOLDER), error))?;
+        folder.pop();
+        if folder.ends_with("deps") {
+            folder.pop();
+        }
+
+        // A test's thread has the name of the test. The digest tells apart the scenarios of one test.
+        let thread = std::thread::current();
+        let name = thread.name().unwrap_or(&self.file.name).chars().take(MAX_NAME_CHARS);
+        let name: String = name.map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
+        let path = folder.join(PAGES_FOLDER).join(format!(
+            "{name}-seed-{}-{:.8}.html",
+            report.seed(),
+            report.digest()
+        ));
+
+        self.write_page(report, &path)?;
+        Ok(path)
+    }
+
+    /// Repeats a run with a film, and writes its page.
+    pub(crate) fn write_page(&self, report: &Report, path: &Path) -> Result<(), Error> {
+        self.prepare_output(path)?;
+        let options = RunOptions { film: true, ..self.options(report.seed()) };
+        let mut outcome = self.explain(&options, self.repeat(report, &options)?)?;
+
+        let page = film::render_page(&self.scenario, &self.file.text, &self.overrides, &mut outcome)
+            .map_err(|message| Error::new(ErrorKind::Internal, message))?;
+        write::report(path, page).map_err(|error| unwritable(path, error))
+    }
+
+    /// Shrinks a failed run, and writes the small scenario.
+    pub(crate) fn write_shrunk(
+        &self,
+        report: &Report,
+        path: &Path,
+        budget: Duration,
+    ) -> Result<(Shrunk, ShrunkFile), Error> {
+        let invalid = |message: String| Error::new(ErrorKind::Invalid, message);
+        let seed = report.seed();
+        if report.passed() {
+            let help = "choose a seed that fails, such as one of `Sweep::failed_seeds`";
+            return Err(invalid(format!(
+                "error: seed {seed} passes: there is nothing to shrink\n  = help: {help}"
+            )));
+        }
+        self.prepare_output(path)?;
+        self.repeat(report, &self.options(seed))?;
+
+        let document =
+            self.file.document(self.variant.as_deref(), &self.overrides).map_err(Error::from_options)?;
+        let target = Target {
+            program_host: self.file.program_host.clone(),
+            functions: self.scenario.functions.clone(),
+            invariants: self.invariants.clone(),
+            ..Target::of_seed(seed)
+        };
+        let run =
+            FailedRun { name: &self.file.name, document: &document, target, reproduce: report.command() };
+        let limits = Limits { seconds: budget.as_secs_f64(), jobs: 0 };
+        let (goal, shrunk) = run.minimize(None, limits, &mut |_| {}).map_err(invalid)?;
+
+        let file = run.file_for(path, shrunk.document.clone(), &goal).map_err(invalid)?;
+        write::scenario(path, &file.text).map_err(|error| unwritable(path, error))?;
+        Ok((shrunk, file))
+    }
+
+    /// Creates the folder of an output file, which must not replace the scenario.
+    fn prepare_output(&self, path: &Path) -> Result<(), Error> {
+        if let Some(folder) = path.parent() {
+            std::fs::create_dir_all(folder).map_err(|error| unwritable(path, error))?;
+        }
+        match (path.canonicalize(), self.file.path.canonicalize()) {
+            (Ok(output), Ok(input)) if output == input => {
+                Err(unwritable(path, "it is the scenario's own file"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Simulates a run again. Fails if it differs, since its page or its small scenario would show another run.
+    fn repeat(&self, report: &Report, options: &RunOptions) -> Result<Outcome, Error> {
+        let outcome = self.simulate(options)?;
+        let passed = outcome.report.verdict == reports::Verdict::Pass;
+        if outcome.report.digest != report.digest() || passed != report.passed() {
+            let help = "your code must follow the rules under \"Keep runs repeatable\" in docs/library.md";
+            let message = format!("error: seed {} does not repeat its run\n  = help: {help}", report.seed());
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        Ok(outcome)
+    }
+
+    fn simulate(&self, options: &RunOptions) -> Result<Outcome, Error> {
+        runner::run(&self.scenario, options).map_err(|error| Error::from_run(&error, &options.reproduce))
+    }
+
+    fn explain(&self, options: &RunOptions, mut outcome: Outcome) -> Result<Outcome, Error> {
+        search::investigate(&self.scenario, options, &mut outcome, search::Effort::Causes)
+            .map_err(|error| Error::from_run(&error, &options.reproduce))?;
+        Ok(outcome)
+    }
+
+    fn options(&self, seed: u64) -> RunOptions {
+        let reproduce = match self.has_command() {
+            true => format!("{} --seed {seed}{}", self.program, self.arguments),
+            false => format!("scenario.seed({seed}).run()"),
+        };
+        RunOptions { reproduce, invariants: self.invariants.clone(), ..RunOptions::of_seed(seed) }
+    }
+}
+
+fn unwritable(path: &Path, reason: impl Display) -> Error {
+    Error::new(ErrorKind::Unwritable, format!("error: {} cannot be written: {reason}", path.display()))
+}
