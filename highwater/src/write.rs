@@ -143,6 +143,7 @@ fn forbids_replacing(error: &io::Error) -> bool {
     use ErrorKind::{CrossesDevices, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
     matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy | CrossesDevices)
         || os::file::is_busy(error)
+        || os::file::is_unsupported(error)
 }
 
 /// Writes a new file beside `target`, with the owner and permissions of the `old` one, and renames it.
@@ -157,9 +158,11 @@ fn replace(target: &Path, content: &[u8], readers: Readers, old: Option<&Metadat
             file.set_permissions(readers.permissions_after(old))?;
         }
         file.write_all(content)?;
-        // Some file systems report a full disk only now.
-        file.sync_data()?;
-        fs::rename(&path, target)
+        // Some file systems report a full disk only now. Others cannot sync at all, such as SMB shares on macOS.
+        match file.sync_data() {
+            Err(error) if !os::file::is_unsupported(&error) => Err(error),
+            _ => fs::rename(&path, target),
+        }
     };
     finish().inspect_err(|_| remove(&path))
 }

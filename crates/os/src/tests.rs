@@ -49,6 +49,17 @@ fn inode_follows_a_rename() {
     assert_ne!(file::stat_path(&old).unwrap(), before);
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn missing_sync_differs_from_a_full_disk() {
+    let mut device = File::options().write(true).open("/dev/full").unwrap();
+
+    assert!(file::is_unsupported(&device.sync_data().unwrap_err()));
+    assert!(file::is_unsupported(&rustix::io::Errno::NOTSUP.into()));
+    assert!(!file::is_unsupported(&device.write_all(b"x").unwrap_err()));
+    assert!(!file::is_unsupported(&rustix::io::Errno::IO.into()));
+}
+
 #[cfg(windows)]
 #[test]
 fn every_form_of_path_gets_slashes() {

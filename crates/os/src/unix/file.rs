@@ -80,3 +80,10 @@ pub fn name_problem(_: &Path) -> Option<String> {
 pub fn is_busy(_: &io::Error) -> bool {
     false
 }
+
+/// Returns true if the file system lacks an operation, as some network shares lack syncs.
+pub fn is_unsupported(error: &io::Error) -> bool {
+    // POSIX gives `fsync` EINVAL for this. On macOS a sync is an `fcntl`, which drivers also refuse with ENOTTY.
+    let codes = [Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS, Errno::INVAL, Errno::NOTTY];
+    Errno::from_io_error(error).is_some_and(|code| codes.contains(&code))
+}
