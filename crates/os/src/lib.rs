@@ -5,6 +5,7 @@
 //!
 //! This crate is internal to Highwater and has no stable API.
 
+pub mod net;
 #[cfg(test)]
 mod tests;
 #[cfg(unix)]

@@ -74,7 +74,7 @@ struct Shared {
 
 /// Binds a port of 127.0.0.1, or any free one for 0.
 pub fn bind(port: u16) -> io::Result<TcpListener> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+    os::net::listen((Ipv4Addr::LOCALHOST, port).into())
 }
 
 /// Serves requests until it is dropped. Dropping it does not wait for handlers that still block.

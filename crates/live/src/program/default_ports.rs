@@ -4,7 +4,7 @@
 //! opened it, and that of any other process is closed: it would put a stranger's requests into a program's history.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 
@@ -102,19 +102,11 @@ impl DefaultPorts {
 
 /// Binds a port on 127.0.0.1 and, if this machine has it, on ::1.
 fn bind(port: u16) -> io::Result<Vec<TcpListener>> {
-    let at = |ip: IpAddr| TcpListener::bind(SocketAddr::new(ip, port));
-    let unless_in_use = |bound: io::Result<TcpListener>| match bound {
-        Err(error) if error.kind() == ErrorKind::AddrInUse => Err(error),
-        bound => Ok(bound.ok()),
+    let for_polling = |socket: std::net::TcpListener| -> io::Result<TcpListener> {
+        socket.set_nonblocking(true)?;
+        Ok(TcpListener::from_std(socket))
     };
-    if !cfg!(target_os = "linux") {
-        // BSD sockets allow a loopback listener beside another process's wildcard one, whose clients it would take.
-        unless_in_use(at(Ipv4Addr::UNSPECIFIED.into()))?;
-        unless_in_use(at(Ipv6Addr::UNSPECIFIED.into()))?;
-    }
-    let mut sockets = vec![at(Ipv4Addr::LOCALHOST.into())?];
-    sockets.extend(unless_in_use(at(Ipv6Addr::LOCALHOST.into()))?);
-    Ok(sockets)
+    os::net::listen_on_localhost(port)?.into_iter().map(for_polling).collect()
 }
 
 struct Listener {

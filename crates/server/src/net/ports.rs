@@ -1,7 +1,7 @@
 //! Listeners: binding ports and accepting connections.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 
 use broker_core::io::Listener;
 use mio::{Interest, Token};
@@ -42,17 +42,11 @@ fn bind_once(endpoint: &Endpoint) -> io::Result<BoundPort> {
         Some(address) => address,
         None => return Err(io::Error::new(ErrorKind::InvalidInput, "not an address of this machine")),
     };
-    let first = os::net::listen(address)?;
-    let port = first.local_addr()?.port();
-    let mut sockets = vec![first];
-    if &*endpoint.host == "localhost" {
-        match TcpListener::bind(SocketAddr::new(IpAddr::V6(Ipv6Addr::LOCALHOST), port)) {
-            Ok(second) => sockets.push(second),
-            Err(error) if error.kind() == ErrorKind::AddrInUse => return Err(error),
-            // This machine has no IPv6.
-            Err(_) => {}
-        }
-    }
+    let sockets = match &*endpoint.host {
+        "localhost" => os::net::listen_on_localhost(endpoint.port)?,
+        _ => vec![os::net::listen(address)?],
+    };
+    let port = sockets[0].local_addr()?.port();
     Ok(BoundPort { sockets, port })
 }
 
