@@ -99,9 +99,34 @@ pub fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
 }
 
+/// Writes a number with one decimal place, or with two significant digits if it is below 0.1. Only zero is `0.0`.
+pub fn decimal(number: f64) -> String {
+    if number == 0.0 || number.abs() >= 0.1 {
+        return format!("{number:.1}");
+    }
+    // Only the notation with an exponent rounds to significant digits.
+    format!("{number:.1e}").parse::<f64>().unwrap_or(number).to_string()
+}
+
+/// Writes a size in the largest unit that it reaches: `500 B`, `1.5 KiB` or `2 GiB`.
+pub fn byte_size(bytes: u64) -> String {
+    let units: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    let (unit, name) = units.into_iter().find(|(unit, _)| bytes >= *unit).unwrap_or((1, "B"));
+    format!("{} {name}", (bytes as f64 / unit as f64 * 10.0).round() / 10.0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_zero_is_written_as_zero() {
+        assert_eq!(
+            [0.0, 0.00004, 1.0 / 60.0, 0.1, 12.0].map(decimal),
+            ["0.0", "0.00004", "0.017", "0.1", "12.0"]
+        );
+        assert_eq!([0, 500, 1536, 2 << 30].map(byte_size), ["0 B", "500 B", "1.5 KiB", "2 GiB"]);
+    }
 
     #[test]
     fn control_characters_are_made_visible() {

@@ -8,6 +8,7 @@ use broker_core::event::{
 };
 use client::ClientEvent;
 use client::event::TransactionEnd;
+use reports::plain::byte_size;
 use reports::{EntryKind, NodeChange, Tone, condense};
 use wire::ErrorCode;
 
@@ -21,8 +22,8 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         ),
         Event::RecoveryStarted { logs, bytes, duration_ms } => entry(
             format!(
-                "log recovery reads {:.1} MiB in {logs} log{}: unavailable for another {:.1} s",
-                *bytes as f64 / f64::from(1 << 20),
+                "log recovery reads {} in {logs} log{}: unavailable for another {:.1} s",
+                byte_size(*bytes),
                 if *logs == 1 { "" } else { "s" },
                 *duration_ms as f64 / 1e3
             ),

@@ -3,6 +3,7 @@
 
 use std::slice;
 
+use reports::plain::byte_size;
 use reports::{StepReport, Tone};
 use scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
 use world::{FaultKind, Simulation, World};
@@ -135,11 +136,10 @@ impl ScenarioRunner {
         }
         for dir in dirs {
             world.set_disk_size(host, &dir, size);
-            let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
             let free = world.disk(host).space(&dir).map_or(0, |space| space.usable);
             let dir = dir.trim_matches('/');
             let text =
-                format!("its disk /{dir} has {:.1} MiB, of which {:.1} MiB are free", mib(size), mib(free));
+                format!("its disk /{dir} has {}, of which {} are free", byte_size(size), byte_size(free));
             self.observer.add_entry(world.now(), name, text, Tone::Plain);
         }
     }

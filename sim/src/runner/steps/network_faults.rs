@@ -1,6 +1,7 @@
 //! The verbs that change the network: `cut`, `reset`, `heal`, `link` and `names`.
 
 use history::run::{BLOCKS, LinkChange, LinkFaultKind};
+use reports::plain::{byte_size, decimal};
 use scenario::{Client, Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
 use world::LinkSpec;
 
@@ -232,9 +233,9 @@ fn describe_sides(cut: &Cut) -> String {
 fn describe_settings(settings: &LinkSettings) -> String {
     let parts = [
         settings.latency.map(|latency| format!("latency {latency}")),
-        settings.tail.map(|(share, latency)| format!("latency {latency} for {:.1} %", share * 100.0)),
-        settings.bandwidth.map(|bytes| format!("{} KiB/s", bytes / 1024)),
-        settings.loss.map(|share| format!("{:.1} % loss", share * 100.0)),
+        settings.tail.map(|(share, latency)| format!("latency {latency} for {} %", decimal(share * 100.0))),
+        settings.bandwidth.map(|bytes| format!("{}/s", byte_size(bytes))),
+        settings.loss.map(|share| format!("{} % loss", decimal(share * 100.0))),
         settings.connect.map(|delay| format!("connections take {delay} longer")),
         settings.idle_timeout.map(|timeout| format!("connections that are idle for {timeout} are forgotten")),
     ];

@@ -4,6 +4,7 @@ use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
 use reports::outage::is_most;
+use reports::plain::decimal;
 use reports::{CauseKind, Setting};
 use scenario::ClientKind;
 use wire::ErrorCode;
@@ -465,5 +466,5 @@ impl Diagnosis<'_> {
 
 fn describe_rate(per_second: f64) -> String {
     let (rate, unit) = if per_second < 1.0 { (per_second * 60.0, "minute") } else { (per_second, "second") };
-    format!("{} records a {unit}", (rate * 10.0).round() / 10.0)
+    format!("{} records a {unit}", decimal(rate).trim_end_matches(".0"))
 }

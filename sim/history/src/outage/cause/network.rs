@@ -1,5 +1,6 @@
 //! Why two processes cannot reach each other, or only slowly.
 
+use reports::plain::byte_size;
 use reports::{CauseKind, Setting};
 use wire::sans_io::{Endpoint, Nanos};
 use world::{LinkSpec, ProcId, SimTime};
@@ -169,7 +170,7 @@ fn slowness(spec: &LinkSpec, is_delaying: bool) -> Option<String> {
         (latency >= HARMFUL_DELAY).then(|| format!("a latency of up to {}", span(latency))),
         spec.bandwidth
             .filter(|bytes| *bytes < if is_delaying { AMPLE_BANDWIDTH } else { LOW_BANDWIDTH })
-            .map(|bytes| format!("a bandwidth of {} KiB/s", bytes / 1024)),
+            .map(|bytes| format!("a bandwidth of {}/s", byte_size(bytes))),
         (spec.loss_ppm >= if is_delaying { 1 } else { HIGH_LOSS_PPM })
             .then(|| format!("{} % loss", f64::from(spec.loss_ppm) / 1e4)),
         spec.connect

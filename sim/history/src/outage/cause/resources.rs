@@ -1,6 +1,7 @@
 //! Why a disk, a host's network interface or a load balancer keeps a process waiting.
 
 use broker_core::node::Node;
+use reports::plain::byte_size;
 use reports::{CauseKind, Setting};
 use wire::sans_io::Nanos;
 use world::{FaultKind, ProcId, SimTime};
@@ -165,7 +166,5 @@ impl Diagnosis<'_> {
 
 /// Formats a number of bytes as a scenario does.
 fn size(bytes: u64) -> String {
-    let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
-    let (unit, name) = units.into_iter().find(|(unit, _)| bytes >= *unit).unwrap_or((1, "B"));
-    format!("{}{name}", (bytes as f64 / unit as f64 * 10.0).round() / 10.0)
+    byte_size(bytes).replace(' ', "")
 }

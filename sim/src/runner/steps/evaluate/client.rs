@@ -1,5 +1,6 @@
 //! Measures a client.
 
+use reports::plain::decimal;
 use scenario::condition::{Bounds, ClientFigure, Figure, Quantile, RateOf, Test};
 use scenario::{Client, ClientKind, Duration, Subject, Target};
 use world::SimTime;
@@ -94,7 +95,7 @@ impl<'a> Evaluator<'a> {
         }
 
         let rate = stats.rate(of, self.now, over.0).or_else(|| self.forgotten(over))?;
-        self.note(|| format!("{field} {rate:.1}/s over {over}"));
+        self.note(|| format!("{field} {}/s over {over}", decimal(rate)));
         Some(rate)
     }
 
