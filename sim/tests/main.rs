@@ -2,6 +2,7 @@
 //! parallel with the others.
 
 mod anomalies;
+mod bootstrap_controller;
 mod causes;
 mod chaos;
 mod checkpoints;

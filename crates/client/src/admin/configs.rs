@@ -16,7 +16,7 @@ use wire::sorted::SortedMap;
 
 use super::{
     Admin, AdminResult, AlterConfig, CallId, ConfigEntry, ConfigResource, NextRequest, Op, RawResponse,
-    RequestSender, ResultMap, Route, Step, all_failed, check, to_result,
+    RequestSender, ResultMap, Route, Step, all_failed, check, retry_at_controller, to_result,
 };
 use crate::error::ClientError;
 
@@ -32,11 +32,11 @@ fn route_for(resource: &ConfigResource) -> Route {
 /// Groups resources by the node that must handle them, preserving their order.
 fn group_by_route<T>(
     all: impl IntoIterator<Item = T>,
-    resource: impl Fn(&T) -> &ConfigResource,
+    route_of: impl Fn(&T) -> Route,
 ) -> Vec<(Route, Vec<T>)> {
     let mut routes: Vec<(Route, Vec<T>)> = Vec::new();
     for item in all {
-        let route = route_for(resource(&item));
+        let route = route_of(&item);
         match routes.iter_mut().find(|(known, _)| *known == route) {
             Some((_, items)) => items.push(item),
             None => routes.push((route, alloc::vec![item])),
@@ -60,7 +60,7 @@ impl Admin {
                 Box::new(DescribeConfigs { resources, synonyms, documentation }),
             )
         };
-        let routes = group_by_route(resources.iter().cloned(), |resource| resource);
+        let routes = group_by_route(resources.iter().cloned(), route_for);
         if routes.is_empty() {
             return self.start_completed(AdminResult::Configs(SortedMap::new()));
         }
@@ -80,7 +80,15 @@ impl Admin {
                 Box::new(AlterConfigs { resources, validate_only }),
             )
         };
-        let routes = group_by_route(resources, |(resource, _)| resource);
+        // Only brokers forward requests. So without them, all that the metadata log stores goes to the active controller.
+        let uses_controllers = self.net.metadata.uses_controllers();
+        let routes = group_by_route(resources, |(resource, _)| {
+            if uses_controllers && resource.kind != BROKER_LOGGER {
+                Route::Controller
+            } else {
+                route_for(resource)
+            }
+        });
         if routes.is_empty() {
             return self.start_completed(AdminResult::ConfigsAltered(SortedMap::new()));
         }
@@ -185,6 +193,7 @@ impl Op for AlterConfigs {
 
     fn on_response(&mut self, raw: &RawResponse<'_>) -> Result<Step, ClientError> {
         let response = raw.decode::<IncrementalAlterConfigsRequest<'_>>()?;
+        retry_at_controller(response.responses.iter().map(|result| result.error_code))?;
         let mut altered: ResultMap<ConfigResource, ()> = SortedMap::new();
         for resource_result in &response.responses {
             let resource = ConfigResource {

@@ -52,6 +52,25 @@ pub use transactions::{
 };
 pub use types::*;
 
+/// The requests that Java's client sends if it bootstraps from controllers (`supportsUseControllers`). It refuses the
+/// others itself, even those that a controller would serve, such as AlterClientQuotas.
+const CONTROLLER_APIS: &[ApiKey] = &[
+    ApiKey::ApiVersions,
+    ApiKey::UpdateFeatures,
+    ApiKey::DescribeCluster,
+    ApiKey::UnregisterBroker,
+    ApiKey::DescribeAcls,
+    ApiKey::CreateAcls,
+    ApiKey::DeleteAcls,
+    ApiKey::DescribeConfigs,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::AlterPartitionReassignments,
+    ApiKey::ListPartitionReassignments,
+    ApiKey::DescribeQuorum,
+    ApiKey::AddRaftVoter,
+    ApiKey::RemoveRaftVoter,
+];
+
 /// Identifies a started call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(u64);
@@ -284,13 +303,7 @@ impl Admin {
                 State::Assigned { node } => node == failure.node,
                 State::InFlight { .. } => false,
             };
-            let failed: Vec<u64> =
-                self.requests.iter().filter(|(_, it)| waits_for_node(it)).map(|(&id, _)| id).collect();
-            for id in failed {
-                let mut request = self.requests.remove(&id).expect("the id was collected above");
-                let result = request.op.on_failure(failure.error.clone());
-                self.close_request(request.call, Some(result));
-            }
+            self.abort_requests(&failure.error, &waits_for_node);
         }
     }
 
@@ -309,6 +322,9 @@ impl Admin {
         }
         self.driven_at = now.mono;
         self.net.maybe_update_metadata(now.mono, out);
+        if let Some(error) = self.net.take_fatal_metadata_error() {
+            self.abort_requests(&error, &|request| matches!(request.state, State::Pending));
+        }
         self.sleep();
     }
 
@@ -364,6 +380,13 @@ impl Admin {
         let deadline = (now.mono + timeout, now.wall_ms + timeout.as_millis() as i64);
         for request in requests {
             self.add(call, request, deadline);
+        }
+
+        if self.net.metadata.uses_controllers() {
+            let text =
+                "This Admin API is not yet supported when communicating directly with the controller quorum.";
+            let error = ClientError::from_code(ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, Some(text));
+            self.abort_requests(&error, &|request| !CONTROLLER_APIS.contains(&request.op.api_key()));
         }
         call
     }
@@ -579,6 +602,17 @@ impl Admin {
         let mut request = self.requests.remove(&id).expect("the request was looked up above");
         let result = request.op.on_failure(error);
         self.close_request(request.call, Some(result));
+    }
+
+    /// Completes the selected requests with an error, without retries.
+    fn abort_requests(&mut self, error: &ClientError, is_selected: &dyn Fn(&OpenRequest) -> bool) {
+        let selected: Vec<u64> =
+            self.requests.iter().filter(|(_, it)| is_selected(it)).map(|(&id, _)| id).collect();
+        for id in selected {
+            let mut request = self.requests.remove(&id).expect("the id was collected above");
+            let result = request.op.on_failure(error.clone());
+            self.close_request(request.call, Some(result));
+        }
     }
 
     fn close_request(&mut self, id: CallId, result: Option<AdminResult>) {

@@ -7,6 +7,7 @@ use alloc::vec;
 use wire::error::ErrorCode;
 
 use super::arguments::{self, Arg, Arguments, Parser, arg, switch};
+use super::bootstrap::Bootstrap;
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use crate::admin::result_of;
 
@@ -73,15 +74,12 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
         _ => -1,
     };
     let settings = s.settings(arguments.value("--command-config").or(arguments.value("--config")))?;
-    let Some(bootstrap) = arguments.value("--bootstrap-server") else {
-        s.eprintln("--bootstrap-controller is not supported: use --bootstrap-server.");
-        return Err(Interrupt::Exit(1));
-    };
-    s.connect(bootstrap, settings)?;
+    let bootstrap = Bootstrap::from_arguments(&arguments);
+    s.connect_to(bootstrap, settings)?;
     match arguments.command {
         "cluster-id" => cluster_id(s),
         "unregister" => unregister(s, broker),
-        _ => list_endpoints(s, arguments.has("--include-fenced-brokers")),
+        _ => list_endpoints(s, bootstrap, arguments.has("--include-fenced-brokers")),
     }
 }
 
@@ -116,9 +114,21 @@ fn unregister(s: &mut Session<'_>, broker: i32) -> ToolResult {
     Ok(())
 }
 
-fn list_endpoints(s: &mut Session<'_>, fenced: bool) -> ToolResult {
+fn list_endpoints(s: &mut Session<'_>, bootstrap: Bootstrap<'_>, fenced: bool) -> ToolResult {
+    if fenced && bootstrap.is_controllers() {
+        let text = "The option --include-fenced-brokers is only supported with --bootstrap-server option";
+        return Err(Exception::illegal_argument(text).into());
+    }
+
     let response = s.call(|admin, now| admin.describe_cluster(now, fenced))?;
-    let nodes = future_get(result_of!(response, Cluster))?.nodes;
+    let nodes = match result_of!(response, Cluster) {
+        Err(error) if error.code == ErrorCode::UNSUPPORTED_VERSION => {
+            s.println(error.message);
+            return Ok(());
+        }
+        cluster => future_get(cluster)?.nodes,
+    };
+
     let host_width = nodes.iter().map(|node| node.endpoint.host.chars().count()).max().unwrap_or(100);
     let rack_width =
         nodes.iter().filter_map(|node| node.rack.as_ref()).map(|rack| rack.chars().count()).max();
@@ -134,9 +144,13 @@ fn list_endpoints(s: &mut Session<'_>, fenced: bool) -> ToolResult {
             state.into(),
         ]
     }));
+
+    let endpoint_type = if bootstrap.is_controllers() { "controller" } else { "broker" };
     for (i, [id, host, port, rack, state]) in rows.into_iter().enumerate() {
-        let kind = if i == 0 { "ENDPOINT_TYPE" } else { "broker" };
-        s.println(format!("{id:10} {host:host_width$} {port:10} {rack:rack_width$} {state:10} {kind:15}"));
+        let kind = if i == 0 { "ENDPOINT_TYPE" } else { endpoint_type };
+        // Controllers are never fenced, so their table lacks this column.
+        let state = if bootstrap.is_controllers() { String::new() } else { format!("{state:10} ") };
+        s.println(format!("{id:10} {host:host_width$} {port:10} {rack:rack_width$} {state}{kind:15}"));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use wire::sorted::SortedMap;
 
 use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch};
+use super::bootstrap::Bootstrap;
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use crate::admin::{UpgradeType, result_of};
 
@@ -157,10 +158,7 @@ fn execute(s: &mut Session<'_>) -> ToolResult {
     if given.is_empty() {
         return Err(usage_error(s, "You must specify either --bootstrap-controller or --bootstrap-server."));
     }
-    let Some(bootstrap) = arguments.value("--bootstrap-server") else {
-        return Err(terse("--bootstrap-controller is not supported: use --bootstrap-server.").into());
-    };
-    s.connect(bootstrap, settings)?;
+    s.connect_to(Bootstrap::from_arguments(&arguments), settings)?;
     let downgrade_type = match arguments.has("--unsafe") {
         true => UpgradeType::UnsafeDowngrade,
         false => UpgradeType::SafeDowngrade,

@@ -9,6 +9,7 @@ use wire::Uuid;
 use wire::sans_io::Endpoint;
 
 use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch, usage_error};
+use super::bootstrap::Bootstrap;
 use super::java::table;
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use crate::admin::{QuorumInfo, QuorumReplica, result_of};
@@ -78,15 +79,12 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let words = s.arguments();
     let arguments =
         Arguments::parse("kafka-metadata-quorum", &TOOL, COMMANDS, words).map_err(|error| s.unread(error))?;
-    let controllers = arguments.has("--bootstrap-controller");
-    let connection = if controllers { "--bootstrap-controller" } else { "--bootstrap-server" };
-    let bootstrap = arguments.value(connection).unwrap_or_default();
     let config = arguments.value("--command-config");
     if let Some(path) = config.filter(|path| s.file(path).is_err()) {
         return Err(terse(s, &format!("Properties file {path} does not exists!")));
     }
     let settings = s.settings(config)?;
-    s.connect_to(controllers, bootstrap, settings.clone())?;
+    s.connect_to(Bootstrap::from_arguments(&arguments), settings.clone())?;
     let dry_run = arguments.has("--dry-run");
     match arguments.command {
         "add-controller" if config.is_none() => {

@@ -8,6 +8,7 @@
 mod acls;
 mod api_versions;
 mod arguments;
+mod bootstrap;
 mod cluster;
 mod configs;
 mod console_consumer;

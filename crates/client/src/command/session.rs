@@ -16,6 +16,7 @@ use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use super::CommandSpec;
+use super::bootstrap::Bootstrap;
 use super::java;
 use super::options::{Help, Options};
 use crate::Rng;
@@ -507,27 +508,23 @@ impl Session<'_> {
 
     /// Creates the admin client, unless an earlier run did.
     pub fn connect(&mut self, bootstrap: &str, settings: Settings) -> Result<(), Exception> {
-        self.connect_to(false, bootstrap, settings)
+        self.connect_to(Bootstrap::Servers(bootstrap), settings)
     }
 
-    /// Like `connect`. `controllers` is true if the bootstrap servers are controllers.
-    pub fn connect_to(
-        &mut self,
-        controllers: bool,
-        bootstrap: &str,
-        mut settings: Settings,
-    ) -> Result<(), Exception> {
+    /// Like `connect`. The tools that take `--bootstrap-controller` use this.
+    pub fn connect_to(&mut self, bootstrap: Bootstrap<'_>, mut settings: Settings) -> Result<(), Exception> {
         if self.tool.admin.is_some() {
             return Ok(());
         }
         normalize_settings(ClientKind::Admin, &mut settings, &self.spec.config);
+        let (Bootstrap::Servers(addresses) | Bootstrap::Controllers(addresses)) = bootstrap;
         let endpoints = self
             .spec
-            .bootstrap_servers(bootstrap)
+            .bootstrap_servers(addresses)
             .map_err(|cause| construction_error("Failed to create new KafkaAdminClient", cause))?;
         let config = AdminConfig::parse(&settings)?;
         let rng = fork(&mut self.tool.rng);
-        let constructor = if controllers { Admin::for_controllers } else { Admin::new };
+        let constructor = if bootstrap.is_controllers() { Admin::for_controllers } else { Admin::new };
         self.tool.admin = Some(Box::new(constructor(config, "adminclient-1", endpoints, rng)));
         Ok(())
     }

@@ -37,6 +37,7 @@ use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
 
 use crate::Rng;
 use crate::config::NetSettings;
+use crate::error::ClientError;
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Metadata, MetadataSettings};
 pub use authentication::AuthenticationFailure;
@@ -112,6 +113,7 @@ pub struct NetworkClient<C> {
     rng: Rng,
     /// The last failed authentication that the owner has not taken, until a connection succeeds.
     authentication_failure: Option<Box<AuthenticationFailure>>,
+    fatal_metadata_error: Option<Box<ClientError>>,
 }
 
 impl<C> NetworkClient<C> {
@@ -136,6 +138,7 @@ impl<C> NetworkClient<C> {
             completions: VecDeque::new(),
             rng,
             authentication_failure: None,
+            fatal_metadata_error: None,
         };
         client.update_nodes();
         client

@@ -1,7 +1,9 @@
 //! Metadata refreshes: choosing a broker, sending the request and handling the response.
 
+use alloc::boxed::Box;
 use alloc::format;
 
+use wire::error::ErrorCode;
 use wire::frame::decode_response;
 use wire::messages::describe_cluster_request::DescribeClusterRequest;
 use wire::messages::describe_cluster_response::DescribeClusterResponse;
@@ -13,8 +15,16 @@ use wire::{ApiKey, Rope};
 use super::node::{InFlight, RequestKind, State};
 use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
 use crate::backoff::below;
+use crate::error::ClientError;
 use crate::event::{ClientEvent, WarningKind};
 use crate::io::Outputs;
+
+/// The errors of DescribeCluster that no retry can mend (`RequestUtils.isFatalException`).
+const FATAL_ERRORS: [ErrorCode; 3] = [
+    ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+    ErrorCode::MISMATCHED_ENDPOINT_TYPE,
+    ErrorCode::UNSUPPORTED_ENDPOINT_TYPE,
+];
 
 /// Converts a list of controllers to a Metadata response, so that the cache can treat them as brokers.
 fn as_metadata<'a>(response: &'a DescribeClusterResponse<'_>) -> MetadataResponse<'a> {
@@ -43,6 +53,12 @@ impl<C> NetworkClient<C> {
             return;
         }
         self.update_metadata(now, out);
+    }
+
+    /// Takes the error of a refresh that retries will not mend, such as a broker's answer to a request for controllers.
+    #[inline]
+    pub fn take_fatal_metadata_error(&mut self) -> Option<Box<ClientError>> {
+        self.fatal_metadata_error.take()
     }
 
     #[cold]
@@ -76,6 +92,9 @@ impl<C> NetworkClient<C> {
         let key = if uses_controllers { ApiKey::DescribeCluster } else { ApiKey::Metadata };
         // The endpoint type exists only from version 1 of DescribeCluster (KIP-919).
         let Some(version) = self.version(id, key, i16::MAX).filter(|v| !uses_controllers || *v >= 1) else {
+            let api = if uses_controllers { "DESCRIBE_CLUSTER" } else { "METADATA" };
+            let error = ClientError::unsupported_version(format!("The node does not support {api}"));
+            self.fatal_metadata_error = Some(Box::new(error));
             self.metadata.on_update_failed(now, &mut self.rng);
             return;
         };
@@ -184,9 +203,13 @@ impl<C> NetworkClient<C> {
                 self.sync_nodes();
             }
             Ok((_, response)) => {
-                let text = response.error_message.as_deref().unwrap_or_default();
-                let text = format!("Node {} does not tell of controllers: {text}", self.nodes[index].id);
-                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
+                let error =
+                    ClientError::from_code(ErrorCode(response.error_code), response.error_message.as_deref());
+                if FATAL_ERRORS.contains(&error.code) {
+                    let text = format!("Fatal error during metadata update: {error}");
+                    out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
+                    self.fatal_metadata_error = Some(Box::new(error));
+                }
                 self.metadata.on_update_failed(now, &mut self.rng);
             }
             Err(error) => {

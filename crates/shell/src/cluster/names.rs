@@ -41,11 +41,42 @@ pub fn addresses(lab: &Lab, container: Option<&str>, list: &str) -> String {
 
 /// Like [`addresses`], for the controller listeners.
 pub fn controller_addresses(lab: &Lab, container: Option<&str>, list: &str) -> String {
-    let known = |one: &str| match node_at(lab, container, one) {
-        Some(node) => format!("{node}:{CONTROLLER_PORT}"),
-        None => one.to_owned(),
-    };
+    let known = |one: &str| controller_address(lab, container, one).unwrap_or_else(|| one.to_owned());
     list.split(',').map(known).collect::<Vec<_>>().join(",")
+}
+
+/// A broker's address stays that of the broker, so that the tool reports the wrong kind of endpoint.
+fn controller_address(lab: &Lab, container: Option<&str>, address: &str) -> Option<String> {
+    let (host, port) = split(address)?;
+    let nodes = lab.nodes();
+
+    // Kafka's documentation has the controller at localhost:9093. Courses use that port for the second broker.
+    let is_default =
+        is_local(host) && port == Some(CONTROLLER_PORT) && container.is_none() && !has_own_ports(lab);
+    let named = node_at(lab, container, address).and_then(|name| nodes.iter().find(|node| node.name == name));
+    let node = match named {
+        Some(node) if node.controller => node,
+        _ if is_default => nodes.iter().find(|node| node.controller)?,
+        _ => named?,
+    };
+
+    let is_broker_listener = node.broker && (port == Some(BROKER_PORT) || !node.controller);
+    Some(if is_broker_listener {
+        lab.endpoint(&node.name)
+    } else {
+        format!("{}:{CONTROLLER_PORT}", node.name)
+    })
+}
+
+/// Returns the address of a node's controller listener, as a user would type it.
+pub fn controller_listener(lab: &Lab, node: &str) -> String {
+    format!("{}:{CONTROLLER_PORT}", lab.display_name(node))
+}
+
+/// Returns [`controller_listener`] for every controller.
+pub fn controller_listeners(lab: &Lab) -> Vec<String> {
+    let controllers = lab.nodes().into_iter().filter(|node| node.controller);
+    controllers.map(|node| controller_listener(lab, &node.name)).collect()
 }
 
 /// Returns an explanation if, by the compose file, no broker listens at any address of a list.

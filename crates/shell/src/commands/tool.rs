@@ -89,6 +89,9 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         None => running.map_or("localhost:9092".to_owned(), |broker| names::host_address(lab, broker)),
     };
     let notes = unsupported::translate_legacy_options(&mut words, &any_broker);
+    if words[0] == "kafka-cluster" {
+        spell_out_bootstrap_options(&mut words);
+    }
     let mut bootstrap = match translate_addresses(lab, on, &mut words) {
         Ok(typed) => typed,
         Err(reason) => return fail(host, io, format!("{}: {reason}", words[0])),
@@ -121,6 +124,17 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         proc: None,
         input_ended: false,
     }))
+}
+
+/// Replaces the short options of `kafka-cluster`, whose letters mean other things to other tools.
+fn spell_out_bootstrap_options(words: &mut [String]) {
+    for word in words {
+        match word.as_str() {
+            "-b" => *word = "--bootstrap-server".to_owned(),
+            "-C" => *word = "--bootstrap-controller".to_owned(),
+            _ => {}
+        }
+    }
 }
 
 /// Replaces the addresses in a tool's arguments by those of the lab's network, and returns the lists as they were typed.
@@ -357,22 +371,33 @@ fn address_hint(host: &Host, words: &[String]) -> Option<String> {
         .filter(|(option, _)| ADDRESS_OPTIONS.contains(&option.as_str()));
     let bootstrap: Vec<(&str, &str)> =
         lists.flat_map(|(_, list)| list.split(',')).filter_map(|address| address.rsplit_once(':')).collect();
+    let wants_controller = has_option(words, "--bootstrap-controller");
+    let role = if wants_controller { "controller" } else { "broker" };
+
     if let Some((name, port)) =
         bootstrap.iter().find(|(host, _)| lab.proc(host).is_none() && lab.named_cluster(host).is_none())
     {
-        let known = host.addresses().join(", ");
-        return Some(format!("nothing is listening at {name}:{port}; the brokers are at {known}"));
+        let known = if wants_controller { names::controller_listeners(lab) } else { host.addresses() };
+        return Some(format!(
+            "nothing is listening at {name}:{port}; the {role}s are at {}",
+            known.join(", ")
+        ));
     }
     let is_down = |name: &str| lab.proc(name).is_some_and(|proc| lab.has_ended(proc));
     let hosts: Vec<&str> = bootstrap.into_iter().map(|(host, _)| host).collect();
-    let other =
-        lab.cluster_of(hosts.first()?)?.nodes.iter().find(|node| node.broker && !is_down(&node.name))?;
-    let other = names::host_address(lab, &other.name);
+    let mut running = lab.cluster_of(hosts.first()?)?.nodes.iter().filter(|node| !is_down(&node.name));
+    let other = if wants_controller {
+        let node = running.find(|node| node.controller)?;
+        format!("--bootstrap-controller {}", names::controller_listener(lab, &node.name))
+    } else {
+        let node = running.find(|node| node.broker)?;
+        format!("--bootstrap-server {}", names::host_address(lab, &node.name))
+    };
     let shown: Vec<String> = hosts.iter().map(|host| lab.display_name(host)).collect();
     hosts
         .iter()
         .all(|host| is_down(host))
-        .then(|| format!("{} is down; try another broker: --bootstrap-server {other}", shown.join(", ")))
+        .then(|| format!("{} is down; try another {role}: {other}", shown.join(", ")))
 }
 
 /// Sends SIGTERM to a tool and prints its final output.

@@ -1,5 +1,6 @@
 //! Tab completion.
 
+use crate::cluster::names;
 use crate::files::absolute;
 use crate::host::Host;
 
@@ -27,6 +28,7 @@ impl Host {
                 self.lab.as_ref().map_or_else(Vec::new, |lab| lab.groups().into_iter().collect())
             }
             (_, "--bootstrap-server") => self.addresses(),
+            (_, "--bootstrap-controller") => self.lab.iter().flat_map(names::controller_listeners).collect(),
             (Some(tool), _) if last.starts_with('-') || (last.is_empty() && !before.starts_with('-')) => {
                 options(tool)
             }

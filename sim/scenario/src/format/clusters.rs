@@ -190,15 +190,18 @@ pub(crate) fn expand_bootstrap<'a>(
 
 /// Returns the lists of bootstrap servers in a command line, each with the index of the word that ends with it.
 pub(crate) fn bootstrap_lists(words: &[String]) -> impl Iterator<Item = (usize, &str)> {
-    let takes_servers = |option: &str| {
-        matches!(
-            option,
-            "--bootstrap-server"
-                | "--bootstrap-servers"
-                | "--bootstrap-controller"
-                | "--broker-list"
-                | "bootstrap.servers"
-        )
+    // These letters mean other things to other tools.
+    let has_short_options = words.first().is_some_and(|tool| tool.contains("kafka-cluster"));
+    let takes_servers = move |option: &str| {
+        (has_short_options && matches!(option, "-b" | "-C"))
+            || matches!(
+                option,
+                "--bootstrap-server"
+                    | "--bootstrap-servers"
+                    | "--bootstrap-controller"
+                    | "--broker-list"
+                    | "bootstrap.servers"
+            )
     };
     words.iter().enumerate().filter_map(move |(index, word)| match word.rsplit_once('=') {
         Some((option, servers)) => {

@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 use wire::acl::{AclBinding, AclEntry, AclFilter, PatternType, ResourcePattern};
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::bootstrap::Bootstrap;
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use crate::admin::result_of;
@@ -39,10 +40,7 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
 
 fn execute(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let settings = s.settings(options.value("command-config")?)?;
-    let controllers = options.has("bootstrap-controller");
-    let bootstrap =
-        options.required(if controllers { "bootstrap-controller" } else { "bootstrap-server" })?;
-    s.connect_to(controllers, bootstrap, settings)?;
+    s.connect_to(Bootstrap::from_options(options)?, settings)?;
     if options.has("add") {
         add(s, options)
     } else if options.has("remove") {

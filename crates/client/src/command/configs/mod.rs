@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 use wire::security::redact;
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::bootstrap::Bootstrap;
 use super::java::{DEFAULT_CAPACITY, hash_order, scala_set_order, string_hash_code};
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
@@ -85,12 +86,7 @@ fn execute(s: &mut Session<'_>) -> ToolResult {
     s.check(OPTIONS, options.check_conflicts("describe", &["add-config", "delete-config"]))?;
     let entity = Entity::parse(&options)?;
     let settings = s.settings(options.value("command-config")?)?;
-    if options.has("bootstrap-controller") {
-        s.eprintln("--bootstrap-controller is not supported: use --bootstrap-server.");
-        return Err(Interrupt::Exit(1));
-    }
-    let bootstrap = options.required("bootstrap-server")?;
-    s.connect(bootstrap, settings)?;
+    s.connect_to(Bootstrap::from_options(&options)?, settings)?;
     if quotas::is_quota_entity(&entity.kinds) {
         return if options.has("alter") {
             quotas::alter(s, &options, &entity)

@@ -15,6 +15,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use self::options::{ABOUT, OPTIONS};
 use self::plan::{Assignment, Candidate, Dirs, ReassignmentFile, failed, ids};
+use super::bootstrap::Bootstrap;
 use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::Options;
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
@@ -64,10 +65,7 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
 
 fn run_action(s: &mut Session<'_>, options: &Options, action: &str) -> ToolResult {
     let settings = s.settings(options.value("command-config")?)?;
-    if options.has("bootstrap-controller") {
-        return Err(terse("--bootstrap-controller is not supported: use --bootstrap-server.").into());
-    }
-    s.connect(options.required("bootstrap-server")?, settings)?;
+    s.connect_to(Bootstrap::from_options(options)?, settings)?;
     let requested =
         |s: &Session<'_>| ReassignmentFile::parse(&s.file(options.required("reassignment-json-file")?)?);
     let keep_throttles = options.has("preserve-throttles");

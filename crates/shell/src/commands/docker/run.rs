@@ -74,7 +74,9 @@ fn with_host_addresses(args: &Args<'_>, command: Vec<String>) -> Vec<String> {
         }
     };
     let is_address = |index: usize| {
-        index > 0 && ["-b", "--bootstrap-server", "--broker-list"].contains(&&*command[index - 1])
+        index > 0
+            && ["-b", "--bootstrap-server", "--bootstrap-controller", "--broker-list"]
+                .contains(&&*command[index - 1])
     };
     let translate = |(index, word): (usize, &String)| match is_address(index) {
         true => word.split(',').map(address).collect::<Vec<_>>().join(","),
