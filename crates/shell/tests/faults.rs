@@ -395,3 +395,20 @@ fn other_lines_of_a_timeline_name_what_works() {
     );
     assert!(shell::HELP.lines().all(|line| line.len() <= 60));
 }
+
+#[test]
+fn tools_find_controllers_at_the_addresses_that_users_type() {
+    check(
+        &mut with_compose_file(),
+        &[
+            ("docker compose up -d", " Container kafka2  Started"),
+            ("docker exec kafka1 kafka-cluster cluster-id -C ctl:9093", "Cluster ID: "),
+            ("docker exec kafka1 kafka-cluster cluster-id -C kafka2:19092", "MismatchedEndpointType"),
+            ("docker exec kafka1 kafka-cluster cluster-id -C typo:9093", "the controllers are at "),
+        ],
+    );
+    check(
+        &mut Shell::new(None, 7),
+        &[("kafka-features --bootstrap-controller localhost:9093 describe", "metadata.version")],
+    );
+}
