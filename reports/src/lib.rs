@@ -24,6 +24,7 @@ pub mod plain;
 mod program;
 pub mod proof;
 mod related;
+pub mod replay;
 pub mod sarif;
 pub mod scope;
 pub mod snapshot;

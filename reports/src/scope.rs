@@ -29,6 +29,8 @@ pub struct Scope {
     pub skipped_checkers: Vec<&'static str>,
     /// The scenario's differences from the real cluster, including the defects that only that one has.
     pub differences: Vec<String>,
+    /// Set if the run repeats a stored one, whose failure a pass may only have missed.
+    pub replay: Option<Box<crate::replay::ReplayReport>>,
 }
 
 impl Scope {

@@ -4,12 +4,12 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
-use checkers::Detail;
 use reports::scope::Unapplied;
 use reports::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use scenario::program::ProgramHost;
 use scenario::{LoadError, Scenario, ScenarioFile};
 use search::shrink::CandidateRun;
+use search::sweep::failure_id::mistake_name;
 use search::sweep::failures::FailureKind;
 use search::sweep::pool::{self, PoolError, StopReason};
 use serde_json::Value;
@@ -59,6 +59,8 @@ pub struct Run {
     pub mistakes: Vec<Option<String>>,
     /// The file of the saved failure that it repeats.
     pub kept_as: Option<PathBuf>,
+    /// True if it fails in another way than that saved failure.
+    pub differs_from_kept: bool,
     pub failure_kind: Option<FailureKind>,
     /// Advice to show if it has failed.
     pub help: Option<String>,
@@ -88,12 +90,6 @@ impl Stop {
     }
 }
 
-/// Returns the name that films have for a program's mistake, with hyphens as in the names of checkers.
-fn mistake_name(detail: &Detail) -> Option<String> {
-    let Detail::Program { mistake, .. } = detail else { return None };
-    Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
-}
-
 impl Run {
     fn new(setup: Setup, episodes: Vec<Episode>, result: CandidateRun) -> Run {
         Run {
@@ -104,6 +100,7 @@ impl Run {
             starts: Vec::new(),
             mistakes: Vec::new(),
             kept_as: None,
+            differs_from_kept: false,
             failure_kind: None,
             help: None,
             is_rejected: false,

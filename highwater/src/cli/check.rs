@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use super::input::{self, Expected};
 use super::json;
 use jepsen::{Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
 use scenario::nearest::nearest;
@@ -55,14 +56,8 @@ pub enum Via {
 pub fn check(args: &CheckArgs) -> Result<u8, String> {
     let options = options(args)?;
     let path = args.file.display().to_string();
-    let text = read(&args.file)?;
-    let history = History::parse(&text)
-        .map_err(|problem| problem.render(&path, &text, std::io::stderr().is_terminal()))?;
-    if history.ops.is_empty() {
-        return Err(format!(
-            "error: {path}: the file contains no client operations\n  = help: an operation looks like {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
-        ));
-    }
+    let (text, history) =
+        load(&args.file).map_err(|error| input::refusal(&args.file, Expected::History).unwrap_or(error))?;
     let verdict = jepsen::check(&history, &options);
     let renderer = Renderer { path: &path, text: &text, history: &history, lines: LineIndex::new(&text) };
     if args.json {
@@ -100,6 +95,20 @@ fn options(args: &CheckArgs) -> Result<Options, String> {
         allow: args.allow.iter().cloned().collect(),
         strict: args.strict,
     })
+}
+
+/// Returns the text of a history, and its operations.
+fn load(file: &Path) -> Result<(String, History), String> {
+    let path = file.display().to_string();
+    let text = read(file)?;
+    let history = History::parse(&text)
+        .map_err(|problem| problem.render(&path, &text, std::io::stderr().is_terminal()))?;
+    if history.ops.is_empty() {
+        return Err(format!(
+            "error: {path}: the file contains no client operations\n  = help: an operation looks like {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
+        ));
+    }
+    Ok((text, history))
 }
 
 fn read(path: &Path) -> Result<String, String> {

@@ -4,10 +4,11 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenario::{Scenario, ScenarioFile};
+use scenario::Scenario;
 use shell::Failure;
 
-use super::{load, out};
+use super::input::Input;
+use super::out;
 use crate::builtin;
 
 /// Exercises whose scenarios are outside the `course` directory.
@@ -35,8 +36,8 @@ pub fn grade(args: &GradeArgs) -> Result<u8, String> {
 
 fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
     let exercise_path = resolve_exercise(&args.exercise)?;
-    let (exercise, _) = read(&load(&exercise_path)?)?;
-    let (session, seed) = read(&load(&args.session)?)?;
+    let (exercise, _) = read(&Input::plain(&exercise_path)?)?;
+    let (session, seed) = read(&Input::plain(&args.session)?)?;
     let seed = args.seed.or(seed).ok_or_else(|| {
         let file = args.session.display();
         format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
@@ -58,7 +59,7 @@ pub fn grade_in_shell(
     })?;
     let parse = |path: &Path, text: &str| {
         let file = scenario::parse(path, text.to_owned()).map_err(|e| Failure::refused(e.to_string()))?;
-        read(&file).map_err(Failure::from)
+        read(&Input::of_scenario(path, file).map_err(|error| error.message)?).map_err(Failure::from)
     };
     let ((exercise, _), (session, seed)) = (parse(&path, text)?, parse(Path::new("session.json"), session)?);
     let seed = seed.ok_or("error: this file is not a saved session")?;
@@ -66,13 +67,11 @@ pub fn grade_in_shell(
     Ok((render(&name, &grade), grade.is_solved()))
 }
 
-/// Returns a scenario and, if it is a saved session, the seed that it was recorded with.
-fn read(scenario_file: &ScenarioFile) -> Result<(Scenario, Option<u64>), String> {
-    super::programs::refuse("grade", scenario_file)?;
-    let document = scenario_file.document(None, &[]).map_err(|error| error.to_string())?;
-    let from = document["from"].as_str().unwrap_or_default();
-    let seed = from.strip_prefix("highwater shell --seed ").and_then(|seed| seed.parse().ok());
-    Ok((scenario_file.variant(None).map_err(|error| error.to_string())?, seed))
+/// Returns a scenario, and the seed that was stored with it.
+fn read(input: &Input) -> Result<(Scenario, Option<u64>), String> {
+    let file = input.flattened(None, &[])?;
+    super::programs::refuse("grade", &file)?;
+    Ok((file.variant(None).map_err(|error| error.to_string())?, input.seed()))
 }
 
 /// Resolves `exercise-7` to its scenario. Any other argument is already a name or a file.

@@ -3,10 +3,11 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use clap::error::{ContextKind, ErrorKind};
 use scenario::nearest::nearest;
 use scenario::text::quote_argument;
 
-use super::file_kind::FileKind;
+use super::input::{self, Expected, FileKind};
 
 /// Words that users try, and the command that does what they mean.
 #[rustfmt::skip]
@@ -46,7 +47,8 @@ pub fn error(cli: &clap::Command, words: &[OsString]) -> Option<String> {
         _ if is_of_ctl => format!("ctl {quoted}"),
         (_, FileKind::Scenario) => format!("run {quoted}"),
         (_, FileKind::Record) => format!("replay {quoted}"),
-        _ if Path::new(first).is_dir() => format!("sweep {quoted}"),
+        (_, FileKind::Folder) => format!("sweep {quoted}"),
+        _ if Path::new(first).is_file() => return input::refusal(Path::new(first), Expected::NoFile),
         _ => {
             let commands = cli.get_subcommands().map(clap::Command::get_name);
             let guesses = GUESSES.iter().flat_map(|(guesses, _)| guesses.iter().copied());
@@ -57,4 +59,16 @@ pub fn error(cli: &clap::Command, words: &[OsString]) -> Option<String> {
         "error: there is no command \"{first}\"\n  \
          = help: did you mean `highwater {command}`? `highwater --help` lists all commands"
     ))
+}
+
+/// Returns the error for a file that directly follows a command which takes none, as in `highwater explore run.rec`.
+pub fn misplaced_file(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
+    let unexpected = match error.kind() {
+        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),
+        ErrorKind::InvalidSubcommand => error.get(ContextKind::InvalidSubcommand),
+        _ => None,
+    };
+    let unexpected = unexpected?.to_string();
+    let file = arguments.get(2).filter(|word| word.to_string_lossy() == unexpected)?;
+    input::refusal(Path::new(file), Expected::NoFile)
 }

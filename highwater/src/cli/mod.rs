@@ -11,18 +11,17 @@ mod broker;
 mod changes;
 mod check;
 mod ci;
-mod cluster_files;
 mod compare;
 mod ctl;
 mod experiment;
 mod explore;
-mod file_kind;
 mod files;
 mod film;
 mod grade;
 mod guesses;
 mod help;
 mod import;
+mod input;
 mod json;
 mod kafka;
 mod learn;
@@ -58,16 +57,11 @@ mod wait;
 
 use std::ffi::OsString;
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use scenario::{Implementation, LoadError, Scenario, ScenarioFile};
-
-use self::file_kind::FileKind;
 use crate::write;
-use crate::{Error, ErrorKind, source};
 
 /// Exit code for bad usage, or a file that cannot be read or written.
 pub const USAGE: u8 = 2;
@@ -98,7 +92,10 @@ enum Command {
     /// first rebalance of a group waits 0.5 s.
     Test(test::LazyTestArgs),
     /// Replay a recorded run and compare it with the record
-    Replay(replay::ReplayArgs),
+    ///
+    /// It has all options of `run`. The verdict says whether the failure is the recorded one. Exits with 5 if this build
+    /// wrote the record and the run differs.
+    Replay(Box<run::RunArgs>),
     /// Run scenarios and all their variants over many seeds
     Sweep(sweep::SweepArgs),
     /// Find what your cluster loses, and how long it is down, when one part fails
@@ -207,7 +204,7 @@ pub fn command() -> clap::Command {
 
 /// Formatting the help of all commands costs half as much as a short run, so only an error or `--help` pays for it.
 fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
-    if let Some(args) = parse_as_run("run", arguments) {
+    if let Some(args) = parse_as_run(arguments) {
         return Ok(Cli { command: Some(Command::Run(Box::new(args))) });
     }
     Cli::try_parse_from(arguments).or_else(|_| {
@@ -216,41 +213,22 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     })
 }
 
-/// Returns the options of the command `name`, if they are valid for `run`. Defining those of all other commands costs a
+/// Returns the options of `run`, if that is the command and they are valid. Defining those of all other commands costs a
 /// tenth of a short run.
-fn parse_as_run(name: &str, arguments: &[OsString]) -> Option<run::RunArgs> {
+fn parse_as_run(arguments: &[OsString]) -> Option<run::RunArgs> {
     let words = arguments.get(1..)?;
-    words.first().filter(|first| *first == name)?;
+    words.first().filter(|first| *first == "run")?;
     let command = <run::RunArgs as clap::Args>::augment_args(clap::Command::new("run"));
     run::RunArgs::from_arg_matches(&command.try_get_matches_from(words).ok()?).ok()
-}
-
-/// Returns the scenario that `replay` was given in place of a record. To replay a scenario is to run it.
-fn replayed_scenario(arguments: &[OsString]) -> Option<PathBuf> {
-    arguments.get(1).filter(|name| *name == "replay")?;
-    let path = parse_as_run("replay", arguments).map(|args| args.scenario).or_else(|| {
-        // The options have a mistake, and the first input decides which command reports it.
-        let is_input =
-            |path: &PathBuf| matches!(FileKind::of_path(path), FileKind::Scenario | FileKind::Record);
-        arguments[2..].iter().map(PathBuf::from).find(is_input)
-    });
-    path.filter(|path| FileKind::of_path(path) == FileKind::Scenario)
 }
 
 /// Returns the message for arguments that cannot be parsed.
 fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
     let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
     let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
-    let message = guess.unwrap_or_else(|| error.render().ansi().to_string());
-
-    // A scenario in a pipe is not recognised, since it can be read only once.
-    match parse_as_run("replay", arguments) {
-        Some(_) => format!(
-            "{}\n  = help: a record has its own seed and options; to run a scenario with these, use `highwater run`",
-            message.trim_end()
-        ),
-        None => message,
-    }
+    guess
+        .or_else(|| guesses::misplaced_file(error, arguments))
+        .unwrap_or_else(|| error.render().ansi().to_string())
 }
 
 /// Runs the command line of this process.
@@ -274,11 +252,6 @@ pub fn main() -> ExitCode {
             Err(error) => return ExitCode::from(out::finish(usage_error(&error.to_string()))),
         }
     }
-    if let Some(scenario) = replayed_scenario(&arguments) {
-        let scenario = scenario.display();
-        out::eprintln(&format!("note: {scenario} is a scenario and no record, so this is `highwater run`"));
-        arguments[1] = "run".into();
-    }
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() => {
@@ -300,7 +273,10 @@ fn run_command(command: Option<Command>) -> Result<u8, String> {
         None => print(GUIDE),
         Some(Command::Run(args)) => run::run(&args),
         Some(Command::Test(args)) => test::test(&args.0),
-        Some(Command::Replay(args)) => replay::replay(&args)?,
+        Some(Command::Replay(mut args)) => {
+            args.is_replay = true;
+            run::run(&args)
+        }
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Audit(args)) => audit::audit(&args),
         Some(Command::Compare(args)) => compare::compare(&args)?,
@@ -361,49 +337,4 @@ fn usage_error(message: &str) -> u8 {
     out::eprintln(message);
     // ^C makes an error of what it cuts short, such as the preparation of Apache Kafka.
     if search::sweep::pool::interrupted() { INTERRUPTED } else { USAGE }
-}
-
-/// Loads a scenario from a file or by its built-in name.
-fn load(path: &Path) -> Result<ScenarioFile, String> {
-    load_file(path, Implementation::Core).map_err(|error| error.message)
-}
-
-/// Like [`load`], but the error keeps its line, for CI annotations.
-fn load_file(path: &Path, implementation: Implementation) -> Result<ScenarioFile, Error> {
-    let result = match scenario::load_for(path, implementation) {
-        Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
-        {
-            Some((path, text)) => scenario::parse_for(&PathBuf::from(path), text, implementation),
-            None => return Err(Error::new(ErrorKind::Unreadable, unknown_scenario(path))),
-        },
-        other => other,
-    };
-    if let Some(message) = result.is_err().then(|| of_another_kind(path)).flatten() {
-        return Err(Error::new(ErrorKind::Invalid, message));
-    }
-    result.map_err(|error| match &error {
-        LoadError::Invalid { colored, .. } if std::io::stderr().is_terminal() => {
-            Error { message: colored.clone(), ..Error::from_load(error) }
-        }
-        _ => Error::from_load(error),
-    })
-}
-
-/// Returns the error for a file that is no valid scenario, if it is meant for another command.
-fn of_another_kind(path: &Path) -> Option<String> {
-    let kind = Some(FileKind::of_path(path)).filter(|kind| *kind != FileKind::Scenario);
-    kind.and_then(|kind| kind.refusal(path, "a scenario")).or_else(|| cluster_files::error(path))
-}
-
-/// Applies a variant and overrides, and formats the error.
-fn apply(file: &ScenarioFile, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, String> {
-    file.with_overrides(variant, overrides).map_err(|error| error.to_string())
-}
-
-fn unknown_scenario(path: &Path) -> String {
-    format!(
-        "error: {}: there is no such file or built-in scenario\n  = help: {}",
-        path.display(),
-        source::help_for_unknown(path)
-    )
 }

@@ -1,4 +1,4 @@
-//! The record of a run: everything needed to repeat it, and checkpoints of its digest.
+//! The record of a run: everything needed to repeat it, checkpoints of its digest, and how it ended.
 //!
 //! A record is a text file with one JSON value per line, each preceded by its CRC-32C so that corruption can
 //! be traced to a line. `highwater replay` repeats the run and reports where it diverges.
@@ -9,16 +9,17 @@ use std::path::Path;
 use serde_json::{Value, json};
 use world::ObservedNodes;
 
-use scenario::ScenarioFile;
+use scenario::text;
+use search::sweep::failure_id::FailureId;
 use world::digest::{Checkpoint, DigestTrail};
 use world::time::SimTime;
 
-use super::apache::KafkaArgs;
-use super::programs::Permission;
 pub use crate::version::{VERSION, build};
 
 /// Version of the file format.
 const FORMAT: u64 = 1;
+/// Help for a record that cannot be read.
+const REMEDY: &str = "  = help: record the run again: `highwater run SCENARIO --seed N --record FILE` with the original scenario and seed";
 
 /// The contents of a record file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +39,10 @@ pub struct Record {
     pub kafka: Option<RecordedKafka>,
     /// The final digest and its intermediate checkpoints.
     pub trail: DigestTrail,
+    /// The name of the verdict. The records of earlier builds have none.
+    pub verdict: Option<String>,
+    /// The failure that has decided the verdict.
+    pub finding: Option<FailureId>,
 }
 
 /// Identifies the releases of a run. A record does not say where they are, since a file must not choose what is executed.
@@ -68,16 +73,14 @@ impl RecordedKafka {
 }
 
 impl Record {
-    /// Parses the recorded scenario, and loads its releases. Its programs run in the recorded folder or, if that is gone,
-    /// beside the recorded path.
-    pub fn scenario_file(&self, permission: Permission, kafka: &KafkaArgs) -> Result<ScenarioFile, String> {
-        let parsed = scenario::parse_for(self.path.as_ref(), self.text.clone(), kafka.implementation());
-        let mut file = parsed.map_err(|error| error.to_string())?;
-        file.observed_nodes = kafka.nodes_with(&file, &self.overrides).map_err(|(_, error)| error)?;
-        Ok(match self.dir.as_deref().map(Path::new).filter(|dir| dir.is_dir()) {
-            Some(dir) => permission.grant_in(file, dir),
-            None => permission.grant(file),
-        })
+    /// Parses the content of a file. An error names the file, the line and the remedy.
+    pub fn decode(path: &Path, bytes: Vec<u8>) -> Result<Record, String> {
+        let shown = path.display();
+        let text = text::decode(bytes).map_err(|error| {
+            let error = text::ReadError::Decode(error);
+            format!("error: {shown}{}: {error}\n{REMEDY}", error.position_suffix())
+        })?;
+        Record::parse(&text).map_err(|error| format!("error: {shown}: {error}\n{REMEDY}"))
     }
 
     /// Serializes the record.
@@ -101,7 +104,7 @@ impl Record {
         for checkpoint in &self.trail.checkpoints {
             line(json!([checkpoint.frames, checkpoint.at.0, format!("{:032x}", checkpoint.value)]));
         }
-        line(json!({ "digest": self.trail.end }));
+        line(json!({ "digest": self.trail.end, "verdict": self.verdict, "finding": self.finding }));
         text
     }
 
@@ -161,6 +164,9 @@ impl Record {
                 .map_err(|e| format!("line 2: kafka: {e}"))?,
             seed: number(&head["seed"], "seed")?,
             trail,
+            verdict: end["verdict"].as_str().map(str::to_owned),
+            // A later build may know more kinds of failures. Its record then opens like one without a finding.
+            finding: serde_json::from_value(end["finding"].clone()).ok(),
         })
     }
 }
@@ -190,6 +196,8 @@ mod tests {
                 later: [("3.9.1".into(), "0b".into())].into(),
             }),
             trail: DigestTrail { checkpoints: vec![checkpoint], end: "b3ff".into() },
+            verdict: Some("expectation".into()),
+            finding: Some(FailureId::Finally { index: 1 }),
         }
     }
 

@@ -1,143 +1,122 @@
-//! `highwater replay`: repeats a recorded run and compares the digests.
+//! Compares a run with the one that a record file or a saved failure has stored: its digest, and its failure.
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-
-use clap::Args;
 use reports::Verdict;
+use reports::replay::{ReplayReport, ReplayResult};
+use scenario::Scenario;
+use scenario::text::quote_path;
+use search::sweep::failure_id::FailureId;
+use service_test::saved_failure::has_missed_fault;
+use sim::runner::Outcome;
 
-use super::apache::{self, KafkaArgs};
-use super::cluster_files;
-use super::file_kind::FileKind;
-use super::record::RecordedKafka;
-use super::stacks::StacksArgs;
-use super::verbosity::VerbosityArgs;
-use super::{programs::Permission, record::Record, run_output::RunOutput};
-use scenario::text;
-use sim::runner::handle::Handle;
-use sim::runner::{self, RunOptions};
+use super::input::{Input, Stored};
+use super::out;
+use super::record::{Record, RecordedKafka};
 
-/// Options of `highwater replay`.
-#[derive(Args, Debug)]
-pub struct ReplayArgs {
-    /// A record written by `highwater run --record`. A scenario is run as by `highwater run`, with the options of that
-    pub record: PathBuf,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    #[command(flatten)]
-    pub programs: Permission,
-    #[command(flatten)]
-    stacks: StacksArgs,
-    #[command(flatten)]
-    pub kafka: KafkaArgs,
+/// The number of seeds of the sweep that looks for a failure. It ends at the first that has the failure.
+const SEARCHED_SEEDS: u64 = 1000;
+/// The same for programs and for Apache Kafka, whose runs take seconds each.
+const SEARCHED_SLOW_SEEDS: u64 = 100;
+
+/// How closely a run follows the stored one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repetition {
+    /// No run is stored, or the options change its scenario.
+    None,
+    /// The scenario is the same, so the failure may be. Nothing is expected of the digest.
+    Scenario,
+    /// The scenario and the seed of a record that another build has written.
+    OtherBuild,
+    /// The digest must be that of the record.
+    Exact,
 }
 
-const EXPECTED: &str = "the record of a run";
-/// Help for a record that cannot be read.
-const REMEDY: &str = "  = help: record the run again: `highwater run SCENARIO --seed N --record FILE` with the original scenario and seed";
-
-/// Reads a record. An error names the file, the line and the remedy.
-pub fn read(path: &Path) -> Result<Record, String> {
-    let shown = path.display();
-    let bytes = text::read_bytes(path).map_err(|error| {
-        let of_built_in = FileKind::of_path(path).refusal(path, EXPECTED);
-        of_built_in.unwrap_or_else(|| format!("error: {shown}: {error}\n{REMEDY}"))
-    })?;
-
-    let kind = FileKind::of(&bytes);
-    if kind != FileKind::Record {
-        let help =
-            "`highwater run SCENARIO --seed N` repeats a run, and writes its record with --record FILE";
-        let unknown = || format!("error: {shown}: this is not the record of a run\n  = help: {help}");
-        return Err(kind
-            .refusal(path, EXPECTED)
-            .or_else(|| cluster_files::error(path))
-            .unwrap_or_else(unknown));
+impl Repetition {
+    pub fn is_of_recorded_run(self) -> bool {
+        matches!(self, Repetition::OtherBuild | Repetition::Exact)
     }
 
-    let text = text::decode(bytes).map_err(|error| {
-        let error = text::ReadError::Decode(error);
-        format!("error: {shown}{}: {error}\n{REMEDY}", error.position_suffix())
-    })?;
-    Record::parse(&text).map_err(|error| format!("error: {shown}: {error}\n{REMEDY}"))
-}
-
-/// Fails if the recorded nodes were Apache Kafka's, and the options name no release.
-pub fn require_kafka(record: &Record, path: &Path, kafka: &KafkaArgs) -> Result<(), String> {
-    if let (None, Some(RecordedKafka { version, jars, .. })) = (kafka.source(), &record.kafka) {
-        let jars: String = jars.iter().map(|jar| format!(", and --kafka-jar {jar}")).collect();
-        return Err(format!(
-            "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR{jars}",
-            path.display()
-        ));
-    }
-    Ok(())
-}
-
-/// Runs a record again. The exit code is 5 if this build wrote the record and the run differs; otherwise it is that of the
-/// run's verdict.
-pub fn replay(args: &ReplayArgs) -> Result<u8, String> {
-    let record = read(&args.record)?;
-    require_kafka(&record, &args.record, &args.kafka)?;
-    let file = record.scenario_file(args.programs, &args.kafka)?;
-
-    let same_build = compare_builds(&record, &file);
-    let scenario = file
-        .with_overrides(record.variant.as_deref(), &record.overrides)
-        .map_err(|error| error.to_string())?;
-    apache::check(&scenario, &file).map_err(|error| error.to_string())?;
-    args.stacks.check(&scenario)?;
-    let handle = Arc::new(Handle::default());
-    let mut output = RunOutput::new(args.json, args.verbosity.level());
-    let mut options = RunOptions {
-        seed: record.seed,
-        handle: Some(handle.clone()),
-        reproduce: format!(
-            "highwater replay {}{}{}",
-            text::quote_path(&args.record),
-            scenario.allow_flag(),
-            args.kafka.arguments()
-        ),
-        ..RunOptions::default()
-    };
-    output.extend_options(&scenario, &mut options);
-    let mut outcome = runner::run(&scenario, &options).map_err(|error| format!("error: {error}"))?;
-    let differs = outcome.trail != record.trail;
-    if differs && same_build {
-        let location = match outcome.trail.divergence(&record.trail) {
-            Some(divergence) => format!("The two runs are {divergence}."),
-            None => String::new(),
-        };
-        let hint = match scenario.programs().next() {
-            Some(_) => " A seed repeats only with the same program, libraries and kind of machine.",
-            None => "",
-        };
-        outcome.report.verdict = Verdict::Nondeterministic;
-        outcome.report.reason =
-            Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
-    }
-    output.print_opening(&outcome.report);
-    output.during_experiments(&handle, &mut outcome, |outcome| {
-        if !args.json {
-            search::investigate(&scenario, &options, outcome, search::Effort::Causes)
-                .map_err(|error| format!("error: {error}"))?;
+    /// Adds the comparison to a report. `kafka` is the options that chose the nodes.
+    pub fn judge(self, input: &Input, scenario: &Scenario, kafka: &str, outcome: &mut Outcome) {
+        if self == Repetition::None || outcome.report.verdict == Verdict::Interrupted {
+            return;
         }
-        args.stacks.add(&scenario, &options, outcome)
-    })?;
-    let answer = output.answer(&scenario, &outcome);
-    output.finish(&outcome.report, answer.as_ref());
-    if !args.json && !args.verbosity.quiet && !differs {
-        super::out::eprintln("the digest matches the record");
-    } else if !args.json && differs && !same_build {
-        super::out::eprintln(&format!(
-            "The other build recorded the digest {}.\nThe verdict above applies to this run.",
-            record.trail.end
-        ));
+        if let (Repetition::Exact, Some(record)) = (self, input.record()) {
+            check_digest(record, scenario, outcome);
+        }
+
+        let Some(mut replay) = compare(input, outcome) else { return };
+        if replay.result == ReplayResult::NotReproduced {
+            let is_slow = scenario.programs().next().is_some() || scenario.distribution().is_some();
+            let seeds = if is_slow { SEARCHED_SLOW_SEEDS } else { SEARCHED_SEEDS };
+            let file = quote_path(&input.argument);
+            let permission = scenario.allow_flag();
+            replay.sweep = Some(format!(
+                "highwater sweep {file} --seeds 1..{seeds} --until-violation{permission}{kafka}"
+            ));
+        }
+        outcome.report.scope.replay = Some(Box::new(replay));
     }
-    Ok(outcome.report.verdict.exit_code())
+
+    /// Says on standard error whether the digest was the recorded one, unless the verdict says so.
+    pub fn print_digest_note(self, input: &Input, outcome: &Outcome, is_quiet: bool) {
+        let is_comparable = self.is_of_recorded_run() && outcome.report.verdict != Verdict::Interrupted;
+        let Some(record) = input.record().filter(|_| is_comparable) else { return };
+
+        let differs = outcome.trail != record.trail;
+        if !differs && !is_quiet {
+            out::eprintln("the digest matches the record");
+        } else if differs && self == Repetition::OtherBuild {
+            let digest = &record.trail.end;
+            out::eprintln(&format!(
+                "The other build recorded the digest {digest}.\nThe verdict above applies to this run."
+            ));
+        }
+    }
+}
+
+fn check_digest(record: &Record, scenario: &Scenario, outcome: &mut Outcome) {
+    if outcome.trail == record.trail {
+        return;
+    }
+
+    let location = match outcome.trail.divergence(&record.trail) {
+        Some(divergence) => format!("The two runs are {divergence}."),
+        None => String::new(),
+    };
+    let hint = match scenario.programs().next() {
+        Some(_) => " A seed repeats only with the same program, libraries and kind of machine.",
+        None => "",
+    };
+    outcome.report.verdict = Verdict::Nondeterministic;
+    outcome.report.reason = Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
+}
+
+/// Returns `None` if the input does not say how its run has ended.
+fn compare(input: &Input, outcome: &Outcome) -> Option<ReplayReport> {
+    let report = &outcome.report;
+    let mut found = FailureId::all_of(outcome);
+    let (recorded_verdict, same_digest) = match &input.stored {
+        Stored::Record(record) => (record.verdict.clone(), record.trail == outcome.trail),
+        Stored::Failure(failure) => {
+            // Its faults have all fired, so a fault that does not is never the saved failure.
+            if has_missed_fault(report) {
+                found.retain(|found| *found != FailureId::of_verdict(report.verdict));
+            }
+            (None, failure.digest == report.digest)
+        }
+        Stored::Nothing | Stored::Session { .. } => return None,
+    };
+
+    let failure = input.failure();
+    let result = match &failure {
+        Some(failure) if failure.is_among(&found) => ReplayResult::SameFailure,
+        Some(_) => ReplayResult::NotReproduced,
+        None if recorded_verdict.as_deref() != Some(Verdict::Pass.name()) => return None,
+        None if report.verdict == Verdict::Pass => ReplayResult::PassedAgain,
+        None => ReplayResult::NewFailure,
+    };
+    let recorded_failure = failure.as_ref().map(ToString::to_string);
+    Some(ReplayReport { result, recorded_verdict, recorded_failure, same_digest, sweep: None })
 }
 
 /// Returns whether a file runs with the build and the releases of its record, and says on standard error if not.
@@ -149,7 +128,7 @@ pub fn compare_builds(record: &Record, file: &scenario::ScenarioFile) -> bool {
     );
     let same_build = build == recorded_with;
     if !same_build {
-        super::out::eprintln(&format!(
+        out::eprintln(&format!(
             "Another build wrote this record. Running its scenario and seed with this build.\n  record: {recorded_with}\n  now:    {build}"
         ));
     }

@@ -6,15 +6,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use scenario::ScenarioFile;
 use scenario::text::quote_argument;
 use search::sweep::plan::{self, Case, Member, Plan, Skipped};
 use sim::runner::RunError;
 
-use super::file_kind::FileKind;
 use super::files::portable_path;
+use super::input::{FileKind, Input};
 use super::sweep::SweepArgs;
-use super::{apache, load_file, out};
+use super::{apache, out};
 use crate::{Error, ErrorKind};
 
 /// The errors of a sweep that cannot start, each with the file or folder that has it.
@@ -63,6 +62,12 @@ pub fn find(named: &[PathBuf]) -> Result<Inputs, Refusals> {
     Ok(Inputs { paths, skipped })
 }
 
+/// Returns true if a sweep of this folder has something to run.
+pub fn has_scenario(folder: &Path) -> bool {
+    let found = scenarios_in(folder, &mut Vec::new()).unwrap_or_default();
+    found.iter().any(|path| FileKind::of_path(path) == FileKind::Scenario)
+}
+
 fn warn_of_skipped(skipped: &[Skipped]) {
     skipped.iter().for_each(|skipped| out::eprintln(&format!("warning: {}", skipped.warning())));
 }
@@ -85,7 +90,7 @@ fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Ve
         } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
             match FileKind::of_path(&path) {
                 // What cannot be read may be a broken scenario, which must not pass unnoticed.
-                FileKind::Scenario | FileKind::Unknown => found.push(path),
+                FileKind::Scenario | FileKind::ScenarioInYaml | FileKind::Unknown => found.push(path),
                 _ => skipped.push(Skipped { path, reason: "is not a scenario" }),
             }
         }
@@ -94,7 +99,7 @@ fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Ve
 }
 
 /// Loads the scenarios and plans their runs. The files are in the order of the plan's members.
-pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Plan), Refusals> {
+pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<Input>, Plan), Refusals> {
     // The output for a folder keeps its form when only one scenario is left in it.
     let is_single = matches!(&args.scenarios[..], [only] if !only.is_dir());
     let mut files = Vec::new();
@@ -102,8 +107,7 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
     let mut refusals = Refusals::new();
     for path in &inputs.paths {
         let loaded = load_with_nodes(args, path).and_then(|file| {
-            let own =
-                if is_single { cases_of(args, &file) } else { member_cases(args, &file, path, files.len()) };
+            let own = if is_single { cases_of(args, &file) } else { member_cases(args, &file, files.len()) };
             Ok((own?, file))
         });
         match loaded {
@@ -139,30 +143,47 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<ScenarioFile>, Pla
 }
 
 /// Loads a scenario for the nodes that the options choose.
-fn load_with_nodes(args: &SweepArgs, path: &Path) -> Result<ScenarioFile, Error> {
-    let mut file = args.changes.programs.grant(load_file(path, args.kafka.implementation())?);
-    let nodes = args.kafka.nodes_with(&file, &args.changes.overrides);
-    file.observed_nodes = nodes.map_err(|(_, error)| Error::new(ErrorKind::Invalid, error))?;
-    Ok(file)
+fn load_with_nodes(args: &SweepArgs, path: &Path) -> Result<Input, Error> {
+    let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
+    let mut input = Input::load(path, args.kafka.implementation(), args.changes.programs)?;
+    input.require_kafka(&args.kafka).map_err(invalid)?;
+
+    let nodes = args.kafka.nodes_with(&input.file, &input.overrides(&args.changes.overrides));
+    input.file.observed_nodes = nodes.map_err(|(_, error)| invalid(error))?;
+    Ok(input)
 }
 
-fn fingerprint(args: &SweepArgs, file: &ScenarioFile) -> String {
+fn fingerprint(args: &SweepArgs, input: &Input) -> String {
     let changes = &args.changes;
-    file.fingerprint(&[changes.with_loss_rule(&changes.overrides), changes.mutants.clone()].concat())
+    let overrides = changes.with_loss_rule(&input.overrides(&changes.overrides));
+    input.file.fingerprint(&[overrides, changes.mutants.clone()].concat())
 }
 
-/// Returns the variants of a scenario, each with each cell of the matrix.
-fn cases_of(args: &SweepArgs, file: &ScenarioFile) -> Result<Vec<Case>, Error> {
+/// Returns the variants of a scenario, or the one of a record, each with each cell of the matrix.
+fn cases_of(args: &SweepArgs, input: &Input) -> Result<Vec<Case>, Error> {
+    let file = &input.file;
     let changes = &args.changes;
     let mutants: String =
         changes.mutants.iter().map(|name| format!(" --mutant {}", quote_argument(name))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
-        let (scenario, _) = changes.apply(file, variant, set)?;
+        let (scenario, _) = changes.apply(file, variant, &input.overrides(set))?;
         apache::check(&scenario, file).map(|()| scenario)
     };
-    let variants = plan::variants(file, args.variant.as_deref());
-    let arguments = mutants + changes.loss_flag() + &args.kafka.arguments();
-    let cases = plan::cases(&variants, &changes.overrides, &args.matrix, &arguments, apply)?;
+
+    let given = args.variant.as_deref();
+    let variants = match input.record() {
+        Some(_) => vec![input.variant(given).map(str::to_owned)],
+        None => plan::variants(file, given),
+    };
+    let mut arguments = mutants + changes.loss_flag() + &args.kafka.arguments();
+    if input.variant(None).is_some() && input.variant(given).is_none() {
+        arguments += " --variant none";
+    }
+
+    let mut cases = plan::cases(&variants, &changes.overrides, &args.matrix, &arguments, apply)?;
+    for case in &mut cases {
+        case.recorded_failure = input.record().and_then(|record| record.finding.clone());
+    }
 
     let mut names = BTreeSet::new();
     match cases.iter().map(Case::name).find(|name| !names.insert(name.clone())) {
@@ -174,19 +195,14 @@ fn cases_of(args: &SweepArgs, file: &ScenarioFile) -> Result<Vec<Case>, Error> {
     }
 }
 
-/// Like [`cases_of`], for one of several scenarios. `path` is how the user names it.
-fn member_cases(
-    args: &SweepArgs,
-    file: &ScenarioFile,
-    path: &Path,
-    index: usize,
-) -> Result<Vec<Case>, Error> {
-    let name = path.display().to_string();
+/// Like [`cases_of`], for one of several scenarios.
+fn member_cases(args: &SweepArgs, input: &Input, index: usize) -> Result<Vec<Case>, Error> {
+    let name = input.argument.display().to_string();
     let in_file = |error: Error| match error.message.contains(&name) {
         true => error,
         false => Error { message: format!("{error}\n  = note: the scenario is {name}"), ..error },
     };
-    let mut cases = cases_of(args, file).map_err(in_file)?;
+    let mut cases = cases_of(args, input).map_err(in_file)?;
 
     // Otherwise the sweep would end at this scenario's first run, after those of others.
     if args.merge.is_empty() {
@@ -195,8 +211,12 @@ fn member_cases(
         allowed.map_err(refuse).map_err(in_file)?;
     }
 
-    let member =
-        Member { index, name, file: file.path.display().to_string(), fingerprint: fingerprint(args, file) };
+    let member = Member {
+        index,
+        name,
+        file: input.file.path.display().to_string(),
+        fingerprint: fingerprint(args, input),
+    };
     cases.iter_mut().for_each(|case| case.member = Some(member.clone()));
     Ok(cases)
 }

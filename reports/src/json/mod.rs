@@ -57,6 +57,8 @@ struct Document<'a> {
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     clusters: &'a [String],
     summary: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replay: Option<&'a crate::replay::ReplayReport>,
     ledger: scope::Ledger<'a>,
     faults: scope::Faults<'a>,
     idle: Vec<scope::Idle<'a>>,
@@ -292,6 +294,7 @@ impl<'a> Document<'a> {
             frame_bytes: simulated.then_some(report.frame_bytes),
             clusters: &report.clusters,
             summary: report.summary(),
+            replay: report.scope.replay.as_deref(),
             ledger: scope::ledger(&report.ledger),
             faults: scope::faults(&report.scope),
             idle: scope::idle(&report.scope),

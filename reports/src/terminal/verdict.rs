@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, wrapped};
+use crate::replay::ReplayReport;
 use crate::{RunReport, Verdict, plain};
 
 pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>, verbosity: Verbosity) {
@@ -18,7 +19,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
         page,
         &format!("{style}{word}{style:#}  "),
         &" ".repeat(word.len() + 2),
-        &report.summary(),
+        &report.summary_with_replay(),
         Style::new(),
     );
     if let Some(sentence) = report.ledger.lost_by_name() {
@@ -46,8 +47,18 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
     }
 }
 
-/// Says what to write in an expectation without `within`. It is the reader's next step, and so comes last.
+/// Says what to write in an expectation without `within`, and how to look for a failure that was not reproduced. That is
+/// the reader's next step, and so comes last.
 pub(super) fn advice(page: &mut Page, report: &RunReport) {
+    if let Some(ReplayReport { recorded_failure: Some(failure), sweep: Some(sweep), .. }) =
+        report.scope.replay.as_deref()
+    {
+        let failure = plain::sanitize_line(failure);
+        let text =
+            format!("The recorded run failed with {failure}. To look for that failure with other seeds:");
+        wrapped(page, "  ", "    ", &text, CAUTION);
+        let _ = writeln!(page, "    {}", plain::sanitize_line(sweep));
+    }
     if let Some(advice) = &report.unsettled.advice {
         wrapped(page, "  ", "    ", advice, CAUTION);
     }

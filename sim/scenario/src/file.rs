@@ -76,7 +76,17 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
 
 /// Like [`load`], for either kind of nodes.
 pub fn load_for(path: &Path, implementation: Implementation) -> Result<ScenarioFile, LoadError> {
-    let text = text::read(path).map_err(|e| LoadError::Unreadable {
+    load_bytes(path, text::read_bytes(path), implementation)
+}
+
+/// Like [`load_for`], with the result of reading the file.
+pub fn load_bytes(
+    path: &Path,
+    bytes: Result<Vec<u8>, ReadError>,
+    implementation: Implementation,
+) -> Result<ScenarioFile, LoadError> {
+    let decoded = bytes.and_then(|bytes| text::decode(bytes).map_err(ReadError::Decode));
+    let text = decoded.map_err(|e| LoadError::Unreadable {
         path: format!("{}{}", path.display(), e.position_suffix()),
         help: match e {
             ReadError::Io(_) => "`highwater scenarios` lists the scenarios that come with Highwater",
@@ -186,6 +196,20 @@ impl ScenarioFile {
         format::SCENARIO.check(&self.root)?;
         self.node_configs = Arc::new(self.finish_with_configs(&self.root, None, Timing::Checked)?.1);
         self.variants.iter().try_for_each(|variant| self.build(Some(variant)).map(drop))
+    }
+
+    /// Parses another text for the same path, nodes and permission.
+    pub fn with_text(&self, text: String) -> Result<ScenarioFile, LoadError> {
+        let mut file = parse_for(&self.path, text, self.implementation)?;
+        file.is_generated |= self.is_generated;
+        file.program_host.clone_from(&self.program_host);
+        file.observed_nodes.clone_from(&self.observed_nodes);
+        Ok(file)
+    }
+
+    /// Returns the value of a top-level key.
+    pub fn field(&self, key: &str) -> Option<&Tree> {
+        self.root.field(key)
     }
 
     /// Returns the variants that answer the question of a lesson.

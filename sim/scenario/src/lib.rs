@@ -37,7 +37,8 @@ pub use checker_names::{Checker, HISTORY_ANOMALIES};
 pub use diagnostic::Diagnostic;
 pub use event_names::event_names;
 pub use file::{
-    LoadError, ScenarioFile, load, load_for, parse, parse_for, parse_generated, parse_generated_on,
+    LoadError, ScenarioFile, load, load_bytes, load_for, parse, parse_for, parse_generated,
+    parse_generated_on,
 };
 pub use format::acls::Authorization;
 pub use format::addresses::advertise;

@@ -308,6 +308,7 @@ impl Outcomes {
             checkers: _,
             skipped_checkers: _,
             differences: _,
+            replay: _,
         } = scope;
         // Whether a packet or a disk operation meets a fault depends on timing, in which the two kinds of nodes differ.
         let is_comparable = |it: &&UnappliedFault| match it.reason {

@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 
 use reports::{Crash, Verdict};
 use scenario::Checker;
+use search::sweep::failure_id::FailureId;
 use search::sweep::summary::failure_reason;
 
 use crate::faults::episode::Fault;
@@ -76,6 +77,15 @@ impl Finding {
             libraries: run.program().map(|program| program.libraries.clone()).unwrap_or_default(),
             text,
         }
+    }
+}
+
+/// Returns the identity of a finding, by which a later run is compared with it.
+pub fn failure_id(name: &str, mistake: Option<String>) -> FailureId {
+    match name {
+        NOT_RECOVERED => FailureId::of_verdict(Verdict::Liveness),
+        CANNOT_RUN => FailureId::of_verdict(Verdict::Expectation),
+        checker => FailureId::Violation { checker: checker.to_owned(), exemption: None, mistake },
     }
 }
 

@@ -35,6 +35,9 @@ pub struct SavedRun {
     /// The saved failure that it repeats.
     #[serde(default)]
     pub kept_as: Option<PathBuf>,
+    /// True if it fails in another way than that saved failure.
+    #[serde(default)]
+    pub differs_from_kept: bool,
     pub scenario: String,
     pub output: String,
     /// The lines that show the threads and stacks of a program that has stalled.
@@ -68,6 +71,7 @@ impl SavedRun {
             library_bug: findings::library_bug(run).map(str::to_owned),
             entries: findings::entries_for(run),
             kept_as: run.kept_as.clone(),
+            differs_from_kept: run.differs_from_kept,
             scenario: search::shrink::write::text(&saved_failure::document(run, executor)),
             output,
             stall,

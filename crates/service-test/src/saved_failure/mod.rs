@@ -14,10 +14,11 @@ use reports::scope::Unapplied;
 use reports::{RunReport, Verdict};
 use scenario::Scenario;
 use scenario::format::saved_failure::KEY;
+use search::sweep::failure_id::FailureId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::findings::Finding;
+use crate::findings::{Finding, failure_id};
 use crate::json::seconds;
 use crate::planner::trace::Trial;
 use crate::runs::{Executor, Run};
@@ -55,6 +56,8 @@ impl Retiming {
 #[serde(deny_unknown_fields)]
 pub struct SavedFailure {
     pub finding: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mistake: Option<String>,
     pub seed: u64,
     pub digest: String,
     episodes: Vec<SavedEpisode>,
@@ -92,8 +95,10 @@ pub fn document(run: &Run, executor: &Executor) -> Value {
     let preamble = run.episodes.first().map_or(0, |episode| episode.script(&run.setup).preamble);
     let outcomes = run.episode_outcomes();
     let episodes = run.episodes.iter().zip(&outcomes);
+    let finding = Finding::all_of(run).into_iter().next().unwrap_or_default();
     let failure = SavedFailure {
-        finding: Finding::all_of(run).into_iter().next().map_or_else(String::new, |finding| finding.name),
+        finding: finding.name,
+        mistake: finding.mistake,
         seed: run.seed(),
         digest: run.result.report.digest.clone(),
         episodes: episodes.map(|(episode, it)| SavedEpisode::new(episode, &it.fired, &run.setup)).collect(),
@@ -127,6 +132,17 @@ fn require(steps: &mut [Value]) {
 }
 
 impl SavedFailure {
+    pub fn id(&self) -> FailureId {
+        failure_id(&self.finding, self.mistake.clone())
+    }
+
+    /// Returns true if a run of the gate has this failure.
+    pub fn is_reproduced_by(&self, run: &Run) -> bool {
+        let found =
+            Finding::all_of(run).into_iter().map(|finding| failure_id(&finding.name, finding.mistake));
+        self.id().is_among(&Vec::from_iter(found))
+    }
+
     /// Returns whether the nodes of the failed run were Apache Kafka's.
     pub fn was_on_kafka(&self) -> bool {
         self.surroundings.has_kafka()

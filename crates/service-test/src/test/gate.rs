@@ -94,6 +94,7 @@ impl<'a, 'b> Gate<'a, 'b> {
                 if !run.has_passed() && !self.session.test.accepts(&run) {
                     self.planned -= timings.len() as u64;
                     run.kept_as = Some(kept.path.clone());
+                    run.differs_from_kept = !kept.record.is_reproduced_by(&run);
                     return self.session.finish(run);
                 }
                 passed.push(run);

@@ -124,6 +124,7 @@ impl Test {
         arguments.extend(kafka.map(|kafka| kafka.arguments));
         let case = Case {
             member: None,
+            recorded_failure: None,
             scenario: Arc::new(scenario),
             variant: None,
             matrix: Map::new(),

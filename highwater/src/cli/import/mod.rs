@@ -11,6 +11,7 @@ use ::import::{EXPECTED_FILES, Files, Imported, Options, RemarkKind, Source};
 use clap::Args;
 use scenario::text::{self, quote_path};
 
+use super::input::{self, Expected};
 use super::{files, out};
 use disk::{Confinement, DiskFiles};
 
@@ -80,6 +81,7 @@ pub type WithInputs = (Imported, Vec<(String, String)>);
 /// Imports the cluster of a shell, which starts profiles itself and sees nothing outside the folder of the files.
 pub fn import_for_shell(paths: &[PathBuf]) -> Result<WithInputs, String> {
     import_confined(paths, &["*".to_owned()], None, Confinement::Mounts)
+        .map_err(|error| explain(paths, error))
 }
 
 pub fn import_files(
@@ -87,7 +89,16 @@ pub fn import_files(
     profiles: &[String],
     cluster: Option<&str>,
 ) -> Result<Imported, String> {
-    import_confined(paths, profiles, cluster, Confinement::None).map(|(imported, _)| imported)
+    import_confined(paths, profiles, cluster, Confinement::None)
+        .map(|(imported, _)| imported)
+        .map_err(|error| explain(paths, error))
+}
+
+/// Replaces the error of an import if its file is meant for another command. Beside other files, even a script may be
+/// meant for the import.
+fn explain(paths: &[PathBuf], error: String) -> String {
+    let [only] = paths else { return error };
+    input::refusal(only, Expected::ClusterFile).unwrap_or(error)
 }
 
 pub fn has_folder(paths: &[PathBuf]) -> bool {

@@ -16,9 +16,12 @@ use crate::cli::verbosity::VerbosityArgs;
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
 pub struct RunArgs {
-    /// A scenario file or the name of a built-in scenario
+    /// A scenario file, a built-in name, a record, or a saved session or failure
     pub scenario: PathBuf,
-    /// The seed [default: random, and printed; for a saved failure of `highwater test`, its own]
+    /// True if the command was spelled `replay`.
+    #[arg(skip)]
+    pub is_replay: bool,
+    /// The seed [default: random, and printed; for a record or a saved session or failure, its own]
     #[arg(long)]
     pub seed: Option<u64>,
     /// Run this variant of the scenario

@@ -1,4 +1,4 @@
-//! `highwater run`: runs a scenario once, prints the report and writes the requested files.
+//! `highwater run` and `highwater replay`: runs a scenario once, prints the report and writes the requested files.
 
 mod args;
 mod prepare;
@@ -12,15 +12,15 @@ use reports::{Answer, RunReport, Unproved, Verdict};
 
 pub use self::args::RunArgs;
 use self::prepare::{PreparedRun, prepare};
-use super::changes::Changes;
+use super::replay::Repetition;
 use super::run_output::RunOutput;
 use super::saved_failure::{self, Retrial};
 use super::write::{self, Readers};
 use super::{apache, files, film, live, out, record, wait};
 use crate::{Error, ErrorKind};
 use scenario::Scenario;
+use search::sweep::failure_id::FailureId;
 use search::{Effort, RemedyTrials};
-use service_test::saved_failure::SavedFailure;
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
@@ -61,7 +61,8 @@ impl From<(u8, String)> for Abort {
 /// `retrial` is set if a saved failure is run in another timing than the recorded one.
 fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort> {
     let run = prepare(args, retrial.and_then(|retrial| retrial.timing.as_ref()))?;
-    let PreparedRun { file, scenario, overrides, seed, .. } = &run;
+    let PreparedRun { input, scenario, overrides, seed, .. } = &run;
+    let file = &input.file;
     if !args.json {
         let drawn = scenario.drawn(*seed).map_err(|problem| format!("error: with seed {seed}: {problem}"))?;
         announce(&drawn, *seed, args.verbosity.level());
@@ -80,19 +81,21 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     let mut options = run_options(args, &run, experiment, &handle);
     output.extend_options(scenario, &mut options);
     let mut outcome = simulate(args, &run, &options, &handle)?;
+    run.repetition.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
 
     // A saved failure may yet be run in another timing, and gets warnings that belong above its timeline.
-    if run.failure.is_none() {
+    if input.saved_failure().is_none() {
         output.print_opening(&outcome.report);
     }
     let answer = output.during_experiments(&handle, &mut outcome, |outcome| {
-        investigate(args, scenario, &options, &output, outcome)
+        investigate(args, &run, &options, &output, outcome)
     })?;
 
     let report = &mut outcome.report;
-    match (&run.failure, retrial) {
+    let may_retry = run.repetition == Repetition::Scenario && args.keep_disks.is_none();
+    match (input.saved_failure(), retrial) {
         (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
-        (Some(failure), None) if *seed == failure.seed && is_unchanged(args, failure) => {
+        (Some(failure), None) if *seed == failure.seed && may_retry => {
             match saved_failure::retry(failure, file, scenario, report, &handle)? {
                 Some(Retrial { is_interrupted: true, .. }) => return Err(Abort::Interrupted),
                 Some(retrial @ Retrial { timing: Some(_), .. }) => {
@@ -112,7 +115,11 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     }
     film::write(args, scenario, &file.text, overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
-    Ok(publish_report(args, &file.path, &output, &outcome.report, answer.as_ref()))
+    let exit_code = publish_report(args, &file.path, &output, &outcome.report, answer.as_ref());
+    if !args.json {
+        run.repetition.print_digest_note(input, &outcome, args.verbosity.quiet);
+    }
+    Ok(exit_code)
 }
 
 fn simulate(
@@ -123,7 +130,7 @@ fn simulate(
 ) -> Result<Outcome, Abort> {
     if let Some(dir) = &args.keep_disks {
         // The metadata log has the keys that are derived from SCRAM passwords.
-        write::directory(dir, Readers::of_run(&run.file.text, &run.overrides))
+        write::directory(dir, Readers::of_run(&run.input.file.text, &run.overrides))
             .map_err(|error| format!("error: --keep-disks {}: {error}", dir.display()))?;
     }
 
@@ -160,17 +167,6 @@ fn run_options(
     }
 }
 
-/// Returns true if the options leave the scenario as its file has it, and allow further runs.
-fn is_unchanged(args: &RunArgs, failure: &SavedFailure) -> bool {
-    let Changes { overrides, mutants, .. } = &args.changes;
-    overrides.is_empty()
-        && mutants.is_empty()
-        && args.variant.is_none()
-        && args.keep_disks.is_none()
-        && args.kafka.source().is_some() == failure.was_on_kafka()
-        && args.experiment.arguments().is_empty()
-}
-
 /// Prints the report, writes the CI output, and returns the exit code.
 fn publish_report(
     args: &RunArgs,
@@ -192,17 +188,25 @@ fn publish_report(
 /// Adds causes and remedies to the report. Returns the answer to the scenario's question.
 fn investigate(
     args: &RunArgs,
-    scenario: &Scenario,
+    run: &PreparedRun,
     options: &RunOptions,
     output: &RunOutput,
     outcome: &mut Outcome,
 ) -> Result<Option<Answer>, String> {
+    let scenario = &run.scenario;
+    let has_other_reader = args.html.is_some() || args.film.is_some() || args.ci.any();
+
+    // Scripts check their records with `replay --json`, which costs only the one run.
+    let is_check = args.is_replay && args.json && run.repetition.is_of_recorded_run();
+    if is_check && !has_other_reader && !args.verify_remedy {
+        return args.stacks.add(scenario, options, outcome).map(|()| None);
+    }
+
     let message = |error: RunError| format!("error: {error}");
     let remedy_trials = search::find_causes(scenario, options, outcome, effort(args)).map_err(message)?;
     let answer = output.answer(scenario, outcome);
 
     // A remedy takes up to four runs, so none is tried that nobody would see.
-    let has_other_reader = args.html.is_some() || args.film.is_some() || args.ci.any();
     let causes = match remedy_trials {
         RemedyTrials::Few if !has_other_reader => output.remedies_shown(&outcome.report, answer.as_ref()),
         _ => reports::outage::MAX_SHOWN,
@@ -262,14 +266,16 @@ fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
 fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Record {
     record::Record {
         build: record::build(),
-        path: super::files::portable_name(&args.scenario),
+        path: run.input.record().map_or_else(|| files::portable_name(&args.scenario), |it| it.path.clone()),
         dir: run.scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
-        text: run.file.text.to_string(),
-        variant: args.variant.clone(),
+        text: run.input.file.text.to_string(),
+        variant: run.scenario.variant.clone(),
         overrides: run.overrides.clone(),
         seed: outcome.report.seed,
         kafka: run.scenario.observed_nodes.as_ref().and_then(record::RecordedKafka::of),
         trail: outcome.trail.clone(),
+        verdict: Some(outcome.report.verdict.name().to_owned()),
+        finding: FailureId::all_of(outcome).into_iter().next(),
     }
 }
 

@@ -1,21 +1,24 @@
 //! Turns the options of `highwater run` into a scenario and a seed that can run.
 
 use scenario::text::quote_path;
-use scenario::{Implementation, Scenario, ScenarioFile};
+use scenario::{Implementation, Scenario};
 use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::RunError;
 
 use super::{Abort, RunArgs};
 use crate::cli::changes::Changes;
-use crate::cli::{apache, files, live, load_file, out, record};
+use crate::cli::input::{Input, Stored};
+use crate::cli::replay::{self, Repetition};
+use crate::cli::{apache, files, live, out, record};
 use crate::source;
 
 /// A scenario and a seed that have passed all checks.
 pub(super) struct PreparedRun {
-    pub file: ScenarioFile,
+    pub input: Input,
     pub scenario: Scenario,
+    /// Those of a record, and then those of the options.
     pub overrides: Vec<String>,
-    pub failure: Option<SavedFailure>,
+    pub repetition: Repetition,
     pub seed: u64,
     /// Identifies the run in the folder of `--keep-disks`.
     pub mark: String,
@@ -28,41 +31,69 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
     // Real nodes are set up from the settings as the core reads them, also if they are Apache Kafka's.
     let implementation = if args.live.live { Implementation::Core } else { args.kafka.implementation() };
-    let mut file = args.changes.programs.grant(load_file(&args.scenario, implementation)?);
-    let (mut scenario, overrides) = changes.apply(&file, args.variant.as_deref(), &changes.overrides)?;
+    let mut input = Input::load(&args.scenario, implementation, args.changes.programs)?;
+    input.require_kafka(&args.kafka)?;
+    if args.is_replay && input.seed().is_none() {
+        let path = args.scenario.display();
+        out::eprintln(&format!("note: {path} is a scenario and no record, so this is `highwater run`"));
+    }
 
-    let failure = SavedFailure::of(&scenario)
-        .map_err(|problem| format!("error: {}: {problem}", args.scenario.display()))?;
-    let seed =
-        timing.map(|timing| timing.seed).or(args.seed).or(failure.as_ref().map(|failure| failure.seed));
+    let variant = input.variant(args.variant.as_deref());
+    let (mut scenario, overrides) =
+        changes.apply(&input.file, variant, &input.overrides(&changes.overrides))?;
+    let seed = timing.map(|timing| timing.seed).or(args.seed).or(input.seed());
     let seed = seed.unwrap_or_else(source::random_seed);
 
     let build = record::build() + &args.kafka.arguments() + &args.experiment.arguments();
-    let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &build);
+    let mark = files::run_mark(&input.file.text, &overrides, variant, seed, &build);
     check_output_paths(args, &mark)?;
     if let Ok(drawn) = scenario.drawn(seed) {
         drawn.check_programs_allowed().map_err(|refusal| format!("error: {}", RunError::from(refusal)))?;
         args.stacks.check(&drawn)?;
     }
     if args.live.live {
-        live::check(args, &scenario, &file)?;
+        live::check(args, &scenario, &input.file)?;
     }
 
     if !args.live.live {
-        file.observed_nodes = args.kafka.nodes_with(&file, &overrides)?;
-        scenario.observed_nodes.clone_from(&file.observed_nodes);
+        input.file.observed_nodes = args.kafka.nodes_with(&input.file, &overrides)?;
+        scenario.observed_nodes.clone_from(&input.file.observed_nodes);
     }
     if let Ok(drawn) = scenario.drawn(seed) {
-        apache::check(&drawn, &file)?;
+        apache::check(&drawn, &input.file)?;
     }
 
     let is_on_core = !args.live.live && scenario.distribution().is_none();
-    if is_on_core && timing.is_none() && failure.as_ref().is_some_and(SavedFailure::was_on_kafka) {
+    if is_on_core && timing.is_none() && input.saved_failure().is_some_and(SavedFailure::was_on_kafka) {
         out::eprintln("note: this failure was found on Apache Kafka, and may need --kafka to repeat.");
     }
 
-    let reproduce = reproduce(args, &changes, &scenario, seed);
-    Ok(PreparedRun { file, scenario, overrides, failure, seed, mark, reproduce })
+    let repetition = match timing {
+        Some(_) => Repetition::Scenario,
+        None => repetition(args, &input, &overrides, seed),
+    };
+    let reproduce = reproduce(args, &changes, &scenario, seed, repetition);
+    Ok(PreparedRun { input, scenario, overrides, repetition, seed, mark, reproduce })
+}
+
+/// Returns how closely the options follow the stored run, and says so if another build has recorded it.
+fn repetition(args: &RunArgs, input: &Input, overrides: &[String], seed: u64) -> Repetition {
+    let is_unchanged = overrides == input.overrides(&[])
+        && input.variant(args.variant.as_deref()) == input.variant(None)
+        && args.experiment.arguments().is_empty()
+        && !args.live.live;
+    match &input.stored {
+        _ if !is_unchanged => Repetition::None,
+        Stored::Record(record) if seed != record.seed => Repetition::Scenario,
+        Stored::Record(record) => match replay::compare_builds(record, &input.file) {
+            true => Repetition::Exact,
+            false => Repetition::OtherBuild,
+        },
+        Stored::Failure(failure) if args.kafka.source().is_some() == failure.was_on_kafka() => {
+            Repetition::Scenario
+        }
+        Stored::Failure(_) | Stored::Session { .. } | Stored::Nothing => Repetition::None,
+    }
 }
 
 /// Validates the output paths before the run starts.
@@ -85,8 +116,18 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 }
 
 /// Returns the command that reproduces a run.
-fn reproduce(args: &RunArgs, changes: &Changes, scenario: &Scenario, seed: u64) -> String {
-    let mut line = format!("highwater run {} --seed {seed}", quote_path(&args.scenario));
+fn reproduce(
+    args: &RunArgs,
+    changes: &Changes,
+    scenario: &Scenario,
+    seed: u64,
+    repetition: Repetition,
+) -> String {
+    let file = quote_path(&args.scenario);
+    let mut line = match repetition.is_of_recorded_run() {
+        true => format!("highwater replay {file}"),
+        false => format!("highwater run {file} --seed {seed}"),
+    };
     line += &changes.arguments(scenario, args.variant.as_deref());
     if args.check_determinism {
         line.push_str(" --check-determinism");

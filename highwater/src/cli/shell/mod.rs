@@ -17,7 +17,8 @@ use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
 use self::history::HistoryFile;
-use super::{cluster_files, import, load, out};
+use super::input::{Input, has_cluster_extension};
+use super::{import, out};
 
 mod clock;
 mod folder;
@@ -35,15 +36,14 @@ pub struct ShellArgs {
     /// lab.md [default: three brokers and a controller]
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// The seed [default: random, and printed]
+    /// The seed [default: random, and printed; for a record or a saved session, its own]
     #[arg(long)]
     pub seed: Option<u64>,
 }
 
 /// Runs a session and returns the exit code of its last command.
 pub fn shell(args: &ShellArgs) -> Result<u8, String> {
-    let seed = args.seed.unwrap_or_else(crate::source::random_seed);
-    let (shell, sheet) = open(&args.files, seed)?;
+    let (shell, sheet, seed) = open(&args.files, args.seed)?;
     if sheet.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
         out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
         return run_interactive(shell);
@@ -55,8 +55,8 @@ pub fn shell(args: &ShellArgs) -> Result<u8, String> {
     })
 }
 
-/// Creates the session for the files of the command line, and reads the lab sheet among them.
-fn open(files: &[PathBuf], seed: u64) -> Result<(Shell, Option<Sheet>), String> {
+/// Creates the session for the files of the command line, and reads the lab sheet among them. Also returns the seed.
+fn open(files: &[PathBuf], seed: Option<u64>) -> Result<(Shell, Option<Sheet>, u64), String> {
     let (sheets, others): (Vec<PathBuf>, Vec<PathBuf>) =
         files.iter().cloned().partition(|path| sheet::is_sheet(path));
     if let [first, second, ..] = &sheets[..] {
@@ -64,31 +64,36 @@ fn open(files: &[PathBuf], seed: u64) -> Result<(Shell, Option<Sheet>), String> 
         return Err(format!("error: {first} and {second} are both lab sheets\n  = help: run one at a time"));
     }
     let sheet = sheets.first().map(|path| sheet::read(path)).transpose()?;
-    let shell = cluster(&others, seed)?.with_grader(super::grade::grade_in_shell);
-    let cluster_file = others.iter().find(|path| cluster_files::has_extension(path));
+
+    let input = match &others[..] {
+        [one] if !has_cluster_extension(one) => Some(Input::plain(one)?),
+        _ => None,
+    };
+    let seed = seed.or(input.as_ref().and_then(Input::seed)).unwrap_or_else(crate::source::random_seed);
+    let shell = match &input {
+        Some(input) => from_scenario(input, seed)?,
+        None if others.is_empty() => Shell::new(None, seed),
+        None => from_cluster_files(&others, seed)?,
+    };
+
+    let shell = shell.with_grader(super::grade::grade_in_shell);
+    let cluster_file = others.iter().find(|path| has_cluster_extension(path));
     match &cluster_file.into_iter().chain(&sheets).collect::<Vec<_>>()[..] {
-        [] => Ok((shell, sheet)),
-        files => Ok((shell.with_folder(Arc::new(folder::CourseFolder::beside(files)?)), sheet)),
+        [] => Ok((shell, sheet, seed)),
+        files => Ok((shell.with_folder(Arc::new(folder::CourseFolder::beside(files)?)), sheet, seed)),
     }
 }
 
-/// Creates a session for the cluster of a scenario, of compose files or of properties files.
-fn cluster(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
-    match files {
-        [] => Ok(Shell::new(None, seed)),
-        [one] if !cluster_files::has_extension(one) => {
-            let document = load(one).and_then(|file| {
-                super::programs::refuse("shell", &file)?;
-                super::changes::note_unchecked_invariants(
-                    "shell",
-                    &file.variant(None).map_err(|error| error.to_string())?,
-                );
-                file.document(None, &[]).map_err(|error| error.to_string())
-            });
-            document.map(|document| Shell::new(Some(document), seed))
-        }
-        files => from_cluster_files(files, seed),
-    }
+fn from_scenario(input: &Input, seed: u64) -> Result<Shell, String> {
+    let file = input.flattened(None, &[])?;
+    super::programs::refuse("shell", &file)?;
+    super::changes::note_unchecked_invariants(
+        "shell",
+        &file.variant(None).map_err(|error| error.to_string())?,
+    );
+
+    let document = file.document(None, &[]).map_err(|error| error.to_string())?;
+    Ok(Shell::new(Some(document), seed))
 }
 
 /// Creates a shell from a compose file or properties files, and prints the settings that were dropped or

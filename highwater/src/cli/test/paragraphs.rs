@@ -121,12 +121,13 @@ impl Summary<'_> {
                 .faults
                 .as_ref()
                 .map_or("without faults: ".to_owned(), |_| format!("seed {}: ", saved.seed));
-            text.extend(
-                saved
-                    .kept_as
-                    .iter()
-                    .map(|path| format!("The saved failure {} fails again.\n", path.display())),
-            );
+            if let Some(path) = &saved.kept_as {
+                let result = match saved.differs_from_kept {
+                    true => "is not reproduced, but its faults lead to another failure.",
+                    false => "fails again. It is the same failure.",
+                };
+                text += &format!("The saved failure {} {result}\n", path.display());
+            }
             text += &hanging(&label, &saved.reason);
             text.extend(saved.stall.iter().map(|line| format!("  {line}\n")));
             text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));

@@ -314,6 +314,7 @@ impl Summary<'_> {
                 "setting": saved.setting,
                 "reproduce": reproduce,
                 "repeats": saved.kept_as.as_ref().map(|path| path.to_string_lossy()),
+                "same_failure": saved.kept_as.is_some().then_some(!saved.differs_from_kept),
                 "entries": saved.entries,
                 "library_bug": saved.library_bug,
             })

@@ -10,7 +10,7 @@ mod security;
 
 use std::fmt::Display;
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -25,6 +25,7 @@ use serde_json::json;
 use server::{Clock, ClusterSpec, Observer, Phase};
 use sim::observer::narrator;
 
+use super::input::Input;
 use super::printer::{self, Printer};
 use super::verbosity::VerbosityArgs;
 use super::{USAGE, monitoring, out};
@@ -182,13 +183,12 @@ impl Up<'_> {
             cluster.settings.insert(name.trim().to_owned(), value.trim().to_owned());
         }
         server::single::setting_warnings(&cluster.settings).into_iter().for_each(|text| self.warn(text));
-        let scenario =
-            args.scenario.as_deref().map(|path| self.load(path, &overrides)).transpose().map_err(usage)?;
+        let input = args.scenario.as_deref().map(Input::plain).transpose().map_err(usage)?;
+        let scenario = input.as_ref().map(|input| self.load(input, &overrides)).transpose().map_err(usage)?;
         // `self.load` has not seen the settings, which only the nodes get. They can be outranked all the same.
-        let with_settings = |path: &Path| super::apply(&super::load(path)?, None, &args.settings);
-        if let Some(Ok(changed)) =
-            args.scenario.as_deref().filter(|_| !args.settings.is_empty()).map(with_settings)
-        {
+        let with_settings =
+            input.filter(|_| !args.settings.is_empty()).map(|input| input.scenario(None, &args.settings));
+        if let Some(Ok(changed)) = with_settings {
             changed.override_warnings.into_iter().for_each(|text| self.warn(text));
         }
         Ok(SessionSpec {
@@ -201,8 +201,8 @@ impl Up<'_> {
     }
 
     /// Loads a scenario, as it is seen from the cluster that is to be started.
-    fn load(&self, path: &Path, overrides: &[String]) -> Result<Scenario, String> {
-        let scenario = super::apply(&super::load(path)?, None, overrides)?;
+    fn load(&self, input: &Input, overrides: &[String]) -> Result<Scenario, String> {
+        let scenario = input.scenario(None, overrides)?;
         let names: Vec<&str> = scenario.clusters().map(|cluster| &*cluster.name).collect();
         let problem = match (&self.args.cluster, &names[..]) {
             (None, [_]) => return Ok(scenario),

@@ -64,7 +64,7 @@ const IDS: Schema = Schema::List(&Schema::Int(0, 1_000_000));
 pub const SCENARIO: Schema = Schema::Object(&SCENARIO_OBJECT);
 
 // Separate, because Rust 1.88 does not extend the lifetime of a temporary inside a tuple variant.
-const SCENARIO_OBJECT: Object = Object {
+pub const SCENARIO_OBJECT: Object = Object {
     id: ObjectId::Scenario,
     name: "a scenario",
     doc: "A scenario is one JSON object. It may have comments and trailing commas. It needs `steps`, and \

@@ -19,6 +19,7 @@ const SAVED_FAILURE: Object = Object {
     doc: "[`highwater test`](gate.md#saved-failures) writes these keys. Do not edit them.",
     fields: &[
         req("finding", Schema::Text, "The checker that has reported the failure, or else its verdict."),
+        opt("mistake", Schema::Text, "The mistake of the program that has led to it, if that is known."),
         req("seed", Schema::Json, "The seed of the run that has failed.").taking("a whole number"),
         req("digest", Schema::Text, "The digest of that run."),
         req("episodes", Schema::Json, "The faults, in the form in which the gate aims them again."),

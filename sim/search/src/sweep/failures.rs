@@ -93,7 +93,7 @@ impl FailureKind {
         })
     }
 
-    fn of_finding(outcome: &Outcome, index: usize) -> FailureKind {
+    pub(super) fn of_finding(outcome: &Outcome, index: usize) -> FailureKind {
         let finding = &outcome.report.violations[index];
         let cause = match &outcome.findings[index].violation.detail {
             Detail::Program { mistake, .. } => Some(format!("{mistake:?}")),

@@ -9,6 +9,7 @@
 //! independent of the order of the runs and of the number of machines, and the digests of shards add up to
 //! that of the whole sweep.
 
+pub mod failure_id;
 pub mod failures;
 pub mod invariants;
 pub mod json;

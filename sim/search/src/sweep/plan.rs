@@ -10,6 +10,7 @@ use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
 use sim::runner::{self, RunError, RunOptions};
 
+use super::failure_id::FailureId;
 use super::failures::FailureKind;
 use super::summary::RunSummary;
 
@@ -70,6 +71,8 @@ pub struct Case {
     pub cell: Vec<String>,
     /// The options of `highwater run` that select this case.
     pub arguments: String,
+    /// The failure that the sweep of a record looks for.
+    pub recorded_failure: Option<FailureId>,
 }
 
 impl Case {
@@ -195,6 +198,7 @@ pub fn cases<E>(
             let matrix = cell.iter().zip(axes).map(shown).collect();
             cases.push(Case {
                 member: None,
+                recorded_failure: None,
                 scenario: Arc::new(scenario),
                 variant: variant.clone(),
                 matrix,
@@ -292,9 +296,11 @@ impl Plan {
         let (seed, case) = self.seed_and_case(number);
         let reproduce = self.reproduce(seed, case);
         let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+        let recorded = self.cases[case].recorded_failure.as_ref();
         match runner::run(&self.cases[case].scenario, &options) {
             Ok(outcome) => Ok(RunSummary {
                 failure: FailureKind::of(&outcome),
+                same_failure: recorded.map(|failure| failure.is_among(&FailureId::all_of(&outcome))),
                 ..RunSummary::from_report(case, &outcome.report)
             }),
             Err(RunError::Crash(crash)) => {

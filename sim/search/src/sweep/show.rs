@@ -352,6 +352,16 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
 
     for (cases, totals) in totals.by_scenario(plan) {
         let cases = &plan.cases[cases];
+        if let Some(failure) = &cases[0].recorded_failure {
+            let result = match totals.same_failure {
+                Some((runs, (seed, _))) => {
+                    format!("the same failure in {runs} of the runs, first with seed {seed}")
+                }
+                None => "not reproduced in any run".to_owned(),
+            };
+            lines.push(cases[0].label(&format!("{result}: the record failed with {failure}")));
+        }
+
         let missed = totals.sometimes_missed_in(cases);
         if !missed.is_empty() {
             let events = event_list(&missed);

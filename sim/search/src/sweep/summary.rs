@@ -50,6 +50,8 @@ pub struct RunSummary {
     /// The kinds of faults that took effect.
     pub faults: BTreeSet<String>,
     pub failure: Option<FailureKind>,
+    /// Whether it has the failure that the sweep of a record looks for.
+    pub same_failure: Option<bool>,
     /// The releases of Apache Kafka on which steps have started nodes, other than the first one.
     pub later_kafka_versions: BTreeSet<String>,
 }
@@ -113,6 +115,8 @@ struct LineJson<'a> {
     faults: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<&'a FailureKind>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    same_failure: Option<bool>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     later_kafka_versions: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -175,6 +179,7 @@ impl RunSummary {
             warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
             faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
             failure: None,
+            same_failure: None,
             later_kafka_versions: report.scope.later_kafka_versions.iter().cloned().collect(),
         }
     }
@@ -200,6 +205,7 @@ impl RunSummary {
             warnings: BTreeSet::new(),
             faults: BTreeSet::new(),
             failure: None,
+            same_failure: None,
             later_kafka_versions: BTreeSet::new(),
         }
     }
@@ -230,6 +236,7 @@ impl RunSummary {
             warnings: &self.warnings,
             faults: &self.faults,
             failure: self.failure.as_ref(),
+            same_failure: self.same_failure,
             later_kafka_versions: &self.later_kafka_versions,
             invariants: &self.invariants,
             built_in_invariants: self.built_in_invariants,
@@ -313,6 +320,7 @@ impl RunSummary {
             warnings: optional_strings("warnings")?,
             faults: optional_strings("faults")?,
             failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
+            same_failure: value["same_failure"].as_bool(),
             later_kafka_versions: optional_strings("later_kafka_versions")?,
         })
     }

@@ -51,6 +51,8 @@ pub struct SweepTotals {
     pub failing: BTreeMap<(u64, usize), RunSummary>,
     /// All runs that did not pass, in groups.
     pub failures: Failures,
+    /// The number of runs with the failure of a record, and the seed and case of the first.
+    pub same_failure: Option<(u64, (u64, usize))>,
     /// The number of runs for each kind of fault and verdict.
     pub faults: BTreeMap<String, BTreeMap<Verdict, u64>>,
     /// The number of runs in which each kind of domain event occurred.
@@ -142,6 +144,11 @@ impl SweepTotals {
         let at = (summary.seed, summary.case);
         self.runs += 1;
         *self.verdicts.entry((summary.case, summary.verdict)).or_default() += 1;
+        if summary.same_failure == Some(true) {
+            let (runs, first) = self.same_failure.unwrap_or((0, at));
+            self.same_failure = Some((runs + 1, first.min(at)));
+        }
+
         let mut names: BTreeMap<&str, bool> = BTreeMap::new();
         for found in &summary.violations {
             *names.entry(&found.name).or_default() |= found.promised;

@@ -1,0 +1,194 @@
+//! Identifies a failure across builds of Highwater, for record files and saved failures.
+//!
+//! A [`FailureKind`] groups the runs of one build, and may contain a report's sentences. A [`FailureId`] is kept for
+//! years, so it has only the names of types and places in the scenario. Times, counts and nodes are no part of either.
+
+use std::fmt::{self, Display};
+
+use checkers::Detail;
+use reports::Verdict;
+use serde::{Deserialize, Serialize};
+use sim::runner::experiment::Ending;
+use sim::runner::{Mismatch, Outcome, RunFailure};
+
+use super::failures::FailureKind;
+
+/// One way in which a run has failed. Users keep it in files, so its names must stay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum FailureId {
+    Violation {
+        checker: String,
+        /// The kind of exemption, unless a guarantee is broken.
+        exemption: Option<String>,
+        /// The mistake of a program, if it is known.
+        mistake: Option<String>,
+    },
+    /// One of the scenario's own invariants.
+    Invariant {
+        name: String,
+    },
+    /// A violation that the scenario requires.
+    MissingViolation {
+        checker: String,
+    },
+    /// A loss that `fail_on_loss` rules out, and that no checker reports.
+    Loss,
+    Step {
+        index: usize,
+        line: usize,
+    },
+    /// `index` counts the expectations of `finally` from 0.
+    Finally {
+        index: usize,
+    },
+    IdleClient,
+    /// `cause` is the kind of what a client was still waiting for.
+    Stuck {
+        cause: Option<String>,
+    },
+    /// The name of the source file. Its lines move with every build.
+    Assertion {
+        file: String,
+    },
+    /// A failure of which only the name of the verdict is known.
+    Verdict {
+        name: String,
+    },
+}
+
+impl FailureId {
+    /// Returns all failures of a run, or none if it has passed. The first has decided the verdict.
+    pub fn all_of(outcome: &Outcome) -> Vec<FailureId> {
+        let verdict = outcome.report.verdict;
+        if matches!(verdict, Verdict::Pass | Verdict::Interrupted) {
+            return Vec::new();
+        }
+
+        let mut all = Vec::from_iter(FailureId::deciding(outcome));
+        all.push(FailureId::of_verdict(verdict));
+        all.extend((0..outcome.report.violations.len()).map(|index| FailureId::of_violation(outcome, index)));
+        all
+    }
+
+    pub fn of_verdict(verdict: Verdict) -> FailureId {
+        FailureId::Verdict { name: verdict.name().to_owned() }
+    }
+
+    /// Returns true if a later run, which has the failures `found`, reproduces this stored one. It need not decide that
+    /// run's verdict: a new checker may report the same event first.
+    pub fn is_among(&self, found: &[FailureId]) -> bool {
+        found.iter().any(|found| self == found || *self == found.without_mistake())
+    }
+
+    /// A failure that was stored without a mistake is reproduced with any.
+    fn without_mistake(&self) -> FailureId {
+        let mut general = self.clone();
+        if let FailureId::Violation { mistake, .. } = &mut general {
+            *mistake = None;
+        }
+        general
+    }
+
+    fn deciding(outcome: &Outcome) -> Option<FailureId> {
+        let Some(kind) = FailureKind::of(outcome) else {
+            return match (&outcome.failure, &outcome.mismatch) {
+                (Some(RunFailure::Crash(panic)), _) => {
+                    let file = panic.rsplit([' ', '(', '/', '\\', ':']).find(|word| word.ends_with(".rs"))?;
+                    Some(FailureId::Assertion { file: file.to_owned() })
+                }
+                (None, Some(Mismatch::Loss)) => Some(FailureId::Loss),
+                _ => None,
+            };
+        };
+
+        match kind {
+            FailureKind::Finding { .. } => (0..outcome.report.violations.len())
+                .find(|index| FailureKind::of_finding(outcome, *index) == kind)
+                .map(|index| FailureId::of_violation(outcome, index)),
+            FailureKind::Invariant { name } => Some(FailureId::Invariant { name }),
+            FailureKind::MissingFinding { checker } => Some(FailureId::MissingViolation { checker }),
+            FailureKind::Step { index, line } => Some(FailureId::Step { index, line }),
+            FailureKind::Finally { .. } => match outcome.steps.ending {
+                Ending::FinalExpectation(index) => Some(FailureId::Finally { index }),
+                _ => None,
+            },
+            FailureKind::IdleClient => Some(FailureId::IdleClient),
+            FailureKind::Stuck { cause } => Some(FailureId::Stuck { cause }),
+            FailureKind::Message { .. } => None,
+        }
+    }
+
+    fn of_violation(outcome: &Outcome, index: usize) -> FailureId {
+        let violation = &outcome.report.violations[index];
+        if let Some(name) = violation.invariant() {
+            return FailureId::Invariant { name: name.to_owned() };
+        }
+
+        let finding = outcome.findings.get(index);
+        FailureId::Violation {
+            checker: violation.name.clone(),
+            exemption: finding.and_then(|finding| finding.exemption_kind).map(|kind| format!("{kind:?}")),
+            mistake: finding.and_then(|finding| mistake_name(&finding.violation.detail)),
+        }
+    }
+}
+
+/// Returns the name that films have for a program's mistake, with hyphens as in the names of checkers.
+pub fn mistake_name(detail: &Detail) -> Option<String> {
+    let Detail::Program { mistake, .. } = detail else { return None };
+    Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
+}
+
+/// Completes "The run failed with".
+impl Display for FailureId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FailureId::Violation { checker, mistake: Some(cause), .. }
+            | FailureId::Violation { checker, exemption: Some(cause), .. } => {
+                write!(f, "{checker} ({cause})")
+            }
+            FailureId::Violation { checker, .. } => f.write_str(checker),
+            FailureId::Invariant { name } => write!(f, "the {}", reports::invariant_title(name, 0)),
+            FailureId::MissingViolation { checker } => write!(f, "the lack of the required {checker}"),
+            FailureId::Loss => f.write_str("a loss of acknowledged messages"),
+            FailureId::Step { line, .. } => write!(f, "the step on line {line}"),
+            FailureId::Finally { index } => {
+                write!(f, "expectation {} of \"finally\"", index.saturating_add(1))
+            }
+            FailureId::IdleClient => f.write_str("a client that achieved nothing"),
+            FailureId::Stuck { cause: Some(cause) } => write!(f, "a cluster that did not recover ({cause})"),
+            FailureId::Stuck { cause: None } => f.write_str("a cluster that did not recover"),
+            FailureId::Assertion { file } => write!(f, "an assertion in {file}"),
+            FailureId::Verdict { name } => {
+                let verdict = Verdict::ALL.into_iter().find(|verdict| verdict.name() == name);
+                write!(f, "the verdict {}", verdict.map_or(name.as_str(), |verdict| verdict.label()))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn loss(exemption: Option<&str>, mistake: Option<&str>) -> FailureId {
+        FailureId::Violation {
+            checker: "lost-write".to_owned(),
+            exemption: exemption.map(str::to_owned),
+            mistake: mistake.map(str::to_owned),
+        }
+    }
+
+    #[test]
+    fn an_allowed_loss_does_not_reproduce_a_broken_guarantee() {
+        assert!(!loss(None, None).is_among(&[loss(Some("AcksOne"), None)]));
+        assert!(loss(None, None).is_among(&[FailureId::IdleClient, loss(None, None)]));
+    }
+
+    #[test]
+    fn a_mistake_counts_only_if_it_was_stored() {
+        assert!(loss(None, None).is_among(&[loss(None, Some("a"))]));
+        assert!(!loss(None, Some("b")).is_among(&[loss(None, Some("a"))]));
+    }
+}
