@@ -32,6 +32,8 @@ pub mod terminal;
 pub mod tool_tables;
 mod unsettled;
 mod verb;
+mod verdict_line;
+mod what_if;
 
 use std::collections::BTreeMap;
 
@@ -50,6 +52,7 @@ pub use program::{
 pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
+pub use what_if::{ComparedRow, SideBySide, WhatIfReport};
 
 /// The `actor` of the timeline entries and decisive events that report a violation.
 pub const CHECKER: &str = "checker";
@@ -139,6 +142,7 @@ pub struct RunReport {
     pub proof: Option<Proof>,
     /// The reason why a finding, an outage or the verdict has no proof, or an incomplete one.
     pub unproved: Option<Unproved>,
+    pub what_if: Option<WhatIfReport>,
     /// Virtual duration of the run.
     pub virtual_seconds: f64,
     /// Wall-clock duration of the run.
@@ -294,6 +298,8 @@ pub struct RemedyReport {
     /// Whether the violation disappears, or the outage is much shorter, when the same seed runs with these settings;
     /// `None` if that was not tried.
     pub helps: Option<bool>,
+    /// The command that repeats the trial, if a command repeats the original run.
+    pub command: Option<String>,
 }
 
 /// Statistics of one client.

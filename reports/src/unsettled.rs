@@ -15,6 +15,12 @@ pub struct Unsettled {
     pub out_of_sync: Vec<Cause>,
     /// The name of the invariant that has decided the verdict.
     pub invariant: Option<String>,
+    /// The index of the violation that has decided the verdict.
+    pub violation: Option<usize>,
+    /// True if a violation that `finally.violations` requires is missing.
+    pub lacks_violation: bool,
+    /// The index of the entry of `finally.expect` that did not hold.
+    pub final_expectation: Option<usize>,
 }
 
 impl RunReport {

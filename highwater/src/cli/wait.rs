@@ -66,7 +66,7 @@ pub struct KnownVerdict {
 
 impl KnownVerdict {
     pub fn of(report: &RunReport) -> KnownVerdict {
-        let text = format!("{}  {}", report.verdict.label(), report.summary_with_replay());
+        let text = format!("{}  {}", report.verdict_label(), report.verdict_text());
         KnownVerdict {
             text: reports::plain::sanitize_line(&text).into_owned(),
             run_seconds: report.wall_seconds,

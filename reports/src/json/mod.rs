@@ -9,6 +9,7 @@ mod outage;
 mod proof;
 mod scope;
 mod snapshot;
+mod what_if;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,6 +85,8 @@ struct Document<'a> {
     coverage: Coverage<'a>,
     options: &'a BTreeMap<String, String>,
     reproduce: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    what_if: Option<what_if::WhatIf<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     schedule: Vec<ScheduledStep<'a>>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
@@ -149,6 +152,8 @@ struct Remedy<'a> {
     settings: &'a [String],
     risk: Option<&'a str>,
     helps: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<&'a str>,
 }
 
 impl<'a> Remedy<'a> {
@@ -158,6 +163,7 @@ impl<'a> Remedy<'a> {
             settings: &remedy.settings,
             risk: remedy.risk.as_deref(),
             helps: remedy.helps,
+            command: remedy.command.as_deref(),
         }
     }
 }
@@ -320,6 +326,7 @@ impl<'a> Document<'a> {
             },
             options: &report.options,
             reproduce: &report.reproduce,
+            what_if: what_if::of(report),
             warnings: &report.warnings,
             schedule: report.schedule.iter().map(scheduled).collect(),
         }

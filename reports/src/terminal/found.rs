@@ -238,6 +238,7 @@ fn render_remedy(page: &mut Page, remedy: &RemedyReport) {
     let style = if remedy.helps == Some(false) { BAD } else { GOOD };
     let text = format!("What would have prevented it: {}{settings}{tried}{}", remedy.text, risk(remedy));
     wrapped(page, "  ", "  ", &text, style);
+    super::what_if::try_it(page, "  ", remedy.command.as_ref());
 }
 
 /// Returns the sentence about the risk of a remedy, after a space.

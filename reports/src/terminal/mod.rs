@@ -27,6 +27,7 @@ mod outages;
 mod proofs;
 mod tidy;
 mod verdict;
+mod what_if;
 
 /// Page width in columns when the output is not a terminal.
 pub const WIDTH: usize = 80;

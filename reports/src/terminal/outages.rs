@@ -60,6 +60,7 @@ fn block(page: &mut Page, group: &[&OutageReport]) {
         } else {
             wrapped(page, "  ", "    ", &text, Style::new());
         }
+        super::what_if::try_it(page, "  ", change.command.as_ref());
     }
 }
 
@@ -126,6 +127,7 @@ pub(super) fn remedy_of_worst(page: &mut Page, outages: &[OutageReport]) {
     if let Some(remedy) = worst.remedy() {
         let text = format!("Tried with this seed: {}.{}", remedy.text, super::found::risk(remedy));
         wrapped(page, "    ", "    ", &text, GOOD);
+        super::what_if::try_it(page, "    ", remedy.command.as_ref());
     }
 }
 

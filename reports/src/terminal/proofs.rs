@@ -11,12 +11,8 @@ pub(super) fn proof(page: &mut Page, proof: &Proof, chain: &[Cause]) {
         wrapped(page, "  ", "    ", &sentence, Style::new());
     }
 
-    // A command is not wrapped, so that it can be copied. Several proofs often rest on the same one.
-    let Some(command) = proof.main_experiment().and_then(|it| proof.command(it)) else { return };
-    let line = format!("  {DIM}Try it: {}{DIM:#}\n", plain::sanitize_line(&command));
-    if !page.text.contains(&line) {
-        page.text.push_str(&line);
-    }
+    let command = proof.main_experiment().and_then(|it| proof.command(it));
+    super::what_if::try_it(page, "  ", command.as_ref());
 }
 
 /// Lists each experiment once, with what it has shown of each symptom on the page.

@@ -2,14 +2,14 @@
 
 use std::fmt::Write;
 
-use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, wrapped};
-use crate::replay::ReplayReport;
+use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, what_if, wrapped};
 use crate::{RunReport, Verdict, plain};
 
 pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>, verbosity: Verbosity) {
+    what_if::side_by_side(page, report);
     page.end_paragraph();
     let gaps = gaps::sentences(report);
-    let word = report.verdict.label();
+    let word = report.verdict_label();
     let style = match report.verdict {
         Verdict::Pass if report.violations.is_empty() && gaps.is_empty() => GOOD.bold(),
         Verdict::Pass => CAUTION.bold(),
@@ -19,7 +19,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
         page,
         &format!("{style}{word}{style:#}  "),
         &" ".repeat(word.len() + 2),
-        &report.summary_with_replay(),
+        &report.verdict_text(),
         Style::new(),
     );
     if let Some(sentence) = report.ledger.lost_by_name() {
@@ -62,6 +62,7 @@ pub(super) fn advice(page: &mut Page, report: &RunReport) {
     if let Some(advice) = &report.unsettled.advice {
         wrapped(page, "  ", "    ", advice, CAUTION);
     }
+    what_if::offer(page, report);
 }
 
 pub(super) fn speed_and_digest(page: &mut Page, report: &RunReport) {

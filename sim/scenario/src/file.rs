@@ -11,6 +11,7 @@ use crate::format::build::{self, Timing};
 use crate::format::program::ProgramHost;
 use crate::format::saved_failure;
 use crate::format::settings::NodeConfigs;
+use crate::format::what_if::{Rebuild, ScenarioSource};
 use crate::format::{self, no_effect, override_warnings, overrides, settings, swarm};
 use crate::fragment::Place;
 use crate::recovery::{Errors, MAX_ERRORS};
@@ -31,7 +32,7 @@ pub struct ScenarioFile {
     /// Path as given by the user.
     pub path: PathBuf,
     pub text: String,
-    root: Tree,
+    root: Arc<Tree>,
     is_generated: bool,
     implementation: Implementation,
     /// Those of the scenario without a variant. Most variants have the same, so they are not parsed again.
@@ -183,7 +184,7 @@ impl ScenarioFile {
             path: path.to_owned(),
             text,
             is_generated: root.field(saved_failure::KEY).is_some(),
-            root,
+            root: Arc::new(root),
             implementation,
             node_configs: Arc::default(),
             variants,
@@ -255,7 +256,11 @@ impl ScenarioFile {
             warnings.extend(no_effect::warnings(&root, &scenario, &self.text));
         }
         let override_warnings = warnings.iter().map(|text| secrets.hide(text).to_string()).collect();
-        Ok(Scenario { secrets, override_warnings, is_generated: self.is_generated, ..scenario })
+
+        let recipe =
+            Recipe { file: self.clone(), variant: scenario.variant.clone(), overrides: overrides.to_vec() };
+        let source = ScenarioSource(Some(Arc::new(recipe)));
+        Ok(Scenario { secrets, override_warnings, source, is_generated: self.is_generated, ..scenario })
     }
 
     /// Returns the versions of Apache Kafka that steps name after these overrides, in any variant and with any seed.
@@ -362,7 +367,7 @@ impl ScenarioFile {
     }
 
     fn variant_tree(&self, variant: Option<&str>) -> Result<Tree, Diagnostic> {
-        let mut root = self.root.clone();
+        let mut root = Tree::clone(&self.root);
         if let Some(name) = variant {
             let entry = self
                 .root
@@ -421,6 +426,36 @@ impl ScenarioFile {
 
     fn build(&self, variant: Option<&str>) -> Result<Scenario, Diagnostic> {
         self.finish(&self.variant_tree(variant)?, variant)
+    }
+}
+
+/// The arguments with which [`ScenarioFile::with_overrides`] has built a scenario.
+struct Recipe {
+    file: ScenarioFile,
+    variant: Option<String>,
+    overrides: Vec<String>,
+}
+
+impl Rebuild for Recipe {
+    fn scenario(&self, changes: &[String]) -> Result<Scenario, String> {
+        let all = [&self.overrides[..], changes].concat();
+        // A message about an override names the option that the user has typed.
+        let renamed = |text: &String| {
+            let keys = changes.iter().filter_map(|change| change.split('=').next());
+            keys.fold(text.clone(), |text, key| {
+                text.replace(&format!("--set {key}"), &format!("--what-if {key}"))
+            })
+        };
+
+        let built = self.file.with_overrides(self.variant.as_deref(), &all);
+        let mut scenario = built.map_err(|error| renamed(&error.to_string()))?;
+        scenario.override_warnings = scenario.override_warnings.iter().map(renamed).collect();
+        Ok(scenario)
+    }
+
+    fn json(&self, changes: &[String]) -> Option<serde_json::Value> {
+        let all = [&self.overrides[..], changes].concat();
+        Some(self.file.overridden_tree(self.variant.as_deref(), &all).ok()?.to_json())
     }
 }
 

@@ -63,6 +63,7 @@ pub use format::step::{Step, parse_step};
 pub use format::swarm::Swarm;
 pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
+pub use format::what_if::{ScenarioSource, SetAside};
 pub use recovery::MAX_ERRORS;
 pub use reports::InvariantKind;
 pub use syntax::{nearest, read, schema, tree};

@@ -4,6 +4,8 @@
 //! independent, so [`sweep::pool`] spreads them over threads without changing a result. Start reading at [`sweep`].
 
 // Each module imports only those of earlier groups.
+pub mod what_if;
+
 mod trial;
 
 mod remedy;
@@ -13,6 +15,7 @@ mod proof;
 pub mod sweep;
 
 pub mod audit;
+pub mod comparison;
 #[cfg(feature = "mutants")]
 pub mod hunt;
 pub mod matrix;

@@ -2,13 +2,13 @@
 //!
 //! All trials have a budget, publish their progress, and end when the run's handle is stopped. None is run twice.
 
-use std::collections::BTreeMap;
-
 use checkers::suite::Finding;
-use reports::{RemedyReport, RunReport, StepReport};
+use reports::{RemedyReport, RunReport, StepReport, Verdict};
 use scenario::{Duration, Scenario, VerbKind};
 use sim::runner::experiment::Experiment;
 use sim::runner::{self, Checkpoint, RunFailure, RunOptions};
+
+use crate::what_if::WhatIf;
 
 /// The virtual time for one trial, as a multiple of the original run's length.
 pub const TRIAL_RATIO: f64 = 2.0;
@@ -22,14 +22,17 @@ pub struct Remedy {
     pub settings: Vec<String>,
     /// What the change costs or endangers.
     pub risk: Option<String>,
-    /// The scenario with the change applied.
+    /// The scenario with the change applied. A trial runs the what-if that makes the same change in the file.
     pub scenario: Scenario,
 }
 
-impl Remedy {
-    pub(crate) fn report(self, helps: bool) -> RemedyReport {
-        RemedyReport { text: self.text, settings: self.settings, risk: self.risk, helps: Some(helps) }
-    }
+/// A remedy that has had its trial.
+struct TriedRemedy {
+    remedy: Remedy,
+    /// The options that turn the original's command into that of the trial.
+    arguments: String,
+    /// `None` unless the trial is comparable.
+    report: Option<RunReport>,
 }
 
 /// What is left for further trials.
@@ -76,8 +79,7 @@ pub struct Trials<'a> {
     original: &'a RunReport,
     budget: Budget,
     checkpoint: Option<Checkpoint>,
-    /// Each with the report of its trial, if that is comparable.
-    tried: Vec<(Remedy, Option<RunReport>)>,
+    tried: Vec<TriedRemedy>,
     /// Each experiment, the seconds at which it was cut off, and its result.
     experiments: Vec<(Experiment, f64, Trial)>,
 }
@@ -161,62 +163,75 @@ impl<'a> Trials<'a> {
 
     /// Returns the remedies that had a comparable trial, in the order in which they were tried.
     pub(crate) fn tried(&self) -> impl Iterator<Item = &Remedy> {
-        self.tried.iter().filter(|(_, report)| report.is_some()).map(|(remedy, _)| remedy)
+        self.tried.iter().filter(|it| it.report.is_some()).map(|it| &it.remedy)
     }
 
     /// Returns the first remedy for whose trial `judge` returns a result. Once the budget is spent, only those count
     /// that have been tried before.
     pub(crate) fn first_effective<T>(
         &mut self,
+        scenario: &Scenario,
         remedies: Vec<Remedy>,
         judge: impl Fn(&RunReport) -> Option<T>,
     ) -> Option<(Remedy, T)> {
         remedies.into_iter().find_map(|remedy| {
-            let result = judge(self.report_with(&remedy)?)?;
+            let result = judge(self.report_with(scenario, &remedy)?)?;
             Some((remedy, result))
         })
     }
 
     /// Returns the report of the run with a remedy, if the budget allows that run and it is comparable.
-    pub(crate) fn report_with(&mut self, remedy: &Remedy) -> Option<&RunReport> {
-        if let Some(known) = self.tried.iter().position(|(known, _)| known.settings == remedy.settings) {
-            return self.tried[known].1.as_ref();
+    pub(crate) fn report_with(&mut self, scenario: &Scenario, remedy: &Remedy) -> Option<&RunReport> {
+        if let Some(known) = self.position_of(remedy) {
+            return self.tried[known].report.as_ref();
         }
         if self.is_spent() {
             return None;
         }
 
-        let options = RunOptions { ignore_failed_expectations: true, ..RunOptions::default() };
-        let trial = self.run(&paced(remedy.scenario.clone(), &self.original.steps), options, f64::INFINITY);
-        let report = trial.filter(|trial| trial.failure.is_none()).map(|trial| trial.report);
-        self.tried.push((remedy.clone(), report.filter(|report| self.is_comparable(report))));
-        self.tried.last()?.1.as_ref()
+        let what_if = WhatIf::from_edit(scenario, &remedy.scenario)?;
+        let changed = what_if.scenario(scenario, self.original).ok()?;
+        let trial = self.run(&changed, RunOptions::default(), f64::INFINITY);
+        let report = trial.filter(|trial| self.is_comparable(trial)).map(|trial| trial.report);
+
+        self.tried.push(TriedRemedy {
+            remedy: remedy.clone(),
+            arguments: what_if.arguments(&changed),
+            report,
+        });
+        self.tried.last()?.report.as_ref()
+    }
+
+    /// Returns a remedy that has been tried as a report has it, with the command that repeats its trial.
+    pub(crate) fn describe(&self, remedy: Remedy, helps: bool) -> RemedyReport {
+        let tried = &self.tried[self.position_of(&remedy).expect("only a remedy that was tried is reported")];
+        let run = &self.original.reproduce;
+        let command = run.starts_with("highwater run ").then(|| format!("{run}{}", tried.arguments));
+        RemedyReport {
+            text: remedy.text,
+            settings: remedy.settings,
+            risk: remedy.risk,
+            helps: Some(helps),
+            command,
+        }
+    }
+
+    fn position_of(&self, remedy: &Remedy) -> Option<usize> {
+        self.tried.iter().position(|known| known.remedy.settings == remedy.settings)
     }
 
     /// The trial of a remedy counts only if the same faults occurred, and no checker found anything new.
-    fn is_comparable(&self, trial: &RunReport) -> bool {
+    fn is_comparable(&self, Trial { report: trial, failure, .. }: &Trial) -> bool {
+        let has_ended = match failure {
+            // A what-if goes on to its end, also if it fails an expectation that the original has not met either.
+            Some(RunFailure::Expectation(_)) => self.original.verdict != Verdict::Pass,
+            other => other.is_none(),
+        };
         let is_known = |name: &str| self.original.violations.iter().any(|known| known.name == name);
-        trial.violations.iter().all(|found| is_known(&found.name))
+        has_ended
+            && trial.violations.iter().all(|found| is_known(&found.name))
             && self.original.steps.iter().all(|step| fault_recurred(step, &trial.steps))
     }
-}
-
-/// Keeps the steps at about their original times: each expectation waits at most as long as it took in the
-/// original run, plus one second.
-fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
-    let mut started_at = 0.0;
-    let mut took: BTreeMap<usize, f64> = BTreeMap::new();
-    for step in steps {
-        let longest = took.entry(step.index).or_default();
-        *longest = longest.max(step.at_seconds - started_at);
-        started_at = step.at_seconds;
-    }
-    for step in &mut scenario.steps {
-        if let (Some(within), Some(took)) = (step.verb.within_mut(), took.get(&step.index)) {
-            *within = (*within).min(Duration(((took + 1.0) * 1e9) as u64));
-        }
-    }
-    scenario
 }
 
 /// Returns true if a fault of the original run also occurred in a trial. Repair steps

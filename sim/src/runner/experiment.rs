@@ -134,17 +134,6 @@ pub(super) struct Replay {
 }
 
 impl Replay {
-    /// An experiment checks only the expectation that the original did not meet. Others may expect an omitted fault.
-    pub fn checks_final_expectation(&self, index: usize) -> bool {
-        self.experiment.as_ref().is_none_or(|it| it.original.ending == Ending::FinalExpectation(index))
-    }
-
-    /// Returns true if an experiment may have left out the fault that causes a required violation.
-    pub fn may_prevent_violation(&self) -> bool {
-        let omits_cause = |it: &Experiment| !it.omitted.is_empty() && !it.original.lacks_violation;
-        self.has_diverged && self.experiment.as_ref().is_some_and(omits_cause)
-    }
-
     /// Names the step that has just been recorded by its first line in the timeline.
     pub fn describe_step(&mut self, text: &str) {
         if let Some(last) = self.log.steps.last_mut().filter(|last| last.cause.text.is_empty()) {

@@ -34,6 +34,7 @@ mod snapshots;
 mod startup;
 pub mod steps;
 mod target;
+mod what_if;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

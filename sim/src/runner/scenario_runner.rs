@@ -90,6 +90,8 @@ pub struct ScenarioRunner {
     pub(super) handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) ignored_failure: Option<RunFailure>,
+    /// The first step of a what-if that had to hold, and did not.
+    pub(super) deferred_failure: Option<RunFailure>,
     /// The last failure whose causes were looked up, with what was found.
     pub(super) explained: Option<(RunFailure, reports::Unsettled)>,
     /// The expectation that has not come true in time, if it has ended the run.
@@ -178,6 +180,7 @@ impl ScenarioRunner {
             handle: None,
             ignore_failed_expectations: false,
             ignored_failure: None,
+            deferred_failure: None,
             explained: None,
             late_expectation: None,
             takes_census: false,
@@ -246,7 +249,9 @@ impl ScenarioRunner {
 
     /// Returns true if a report is made of a step that does not hold, and not only a comparison with another run.
     pub(super) fn reports_failed_step(&self) -> bool {
-        !self.ignore_failed_expectations && self.replay.experiment.is_none()
+        !self.ignore_failed_expectations
+            && self.replay.experiment.is_none()
+            && self.scenario.what_if.is_none()
     }
 
     /// Returns the number of steps, with repetitions expanded.
@@ -341,6 +346,9 @@ impl ScenarioRunner {
                 Ok(false) => return Ok(()),
                 Err(RunFailure::Expectation(_))
                     if self.ignore_failed_expectations || script.tolerates_failure(self, env.probe()) => {}
+                Err(failure @ RunFailure::Expectation(_)) if self.scenario.what_if.is_some() => {
+                    self.defer(failure)
+                }
                 Err(failure) => return Err(failure),
             }
         }
@@ -428,12 +436,16 @@ impl ScenarioRunner {
             (Err(RunFailure::Expectation(reason)), _) => {
                 report.detail = reason.to_string();
                 let source = format!("step {}", self.label);
+                let (result, tone) = match self.is_step_set_aside() {
+                    true => ("set aside", Tone::Step),
+                    false => ("did not hold", Tone::Bad),
+                };
                 self.observer.add_entry_of_kind(
                     EntryKind::FailedStep,
                     now,
                     &source,
-                    format!("did not hold: {reason}"),
-                    Tone::Bad,
+                    format!("{result}: {reason}"),
+                    tone,
                 );
             }
             _ => {}

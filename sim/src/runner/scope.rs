@@ -43,7 +43,7 @@ impl ScenarioRunner {
 
     /// Warns of the nodes and the poisoned messages that a complete run has never used.
     pub(super) fn warn_of_unused_parts(&mut self) {
-        if self.scenario.is_generated || self.replay.has_diverged {
+        if self.scenario.is_generated || self.has_left_story() {
             return;
         }
 

@@ -52,6 +52,7 @@ impl Outcomes {
             unsettled: _,
             proof: _,
             unproved: _,
+            what_if: _,
             digest: _,
             events: _,
             frames: _,

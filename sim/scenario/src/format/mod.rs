@@ -45,6 +45,7 @@ mod value_sets;
 pub(crate) mod value_templates;
 pub(crate) mod values;
 pub(crate) mod verbs;
+pub(crate) mod what_if;
 
 use serde_json::{Map, Value, json};
 
@@ -118,6 +119,7 @@ pub const SCENARIO_OBJECT: Object = Object {
             "The longest virtual time that a run may take. Default: one hour, and six hours including the \
              recovery of a restored cluster.",
         ),
+        what_if::KEY,
         opt(
             "cpu_limit",
             Schema::Duration,

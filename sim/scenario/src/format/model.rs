@@ -41,6 +41,9 @@ pub struct Scenario {
     pub steps: Vec<Step>,
     pub invariants: Vec<crate::Invariant>,
     pub finally: Finally,
+    /// Set if the expectations describe another run than this one.
+    pub what_if: Option<crate::SetAside>,
+    pub source: crate::ScenarioSource,
     /// Domain events that at least one run of a sweep should reach.
     pub sometimes: Vec<String>,
     /// Maximum virtual time of a run.

@@ -138,6 +138,7 @@ impl Scenario {
             program_host,
             observed_nodes: self.observed_nodes.clone(),
             functions,
+            source: self.source.clone(),
             ..scenario
         })
     }

@@ -16,17 +16,8 @@ pub fn update_cluster(document: &mut Value, cluster: &Cluster) {
 }
 
 fn node(node: &NodeDef) -> Value {
-    let keys = [
-        ("controller", (node.broker && node.controller).then(|| json!(true))),
-        ("voter", (node.controller && !node.voter).then(|| json!(false))),
-        ("rack", node.rack.as_ref().map(|rack| json!(rack))),
-        ("zone", node.zone.as_ref().map(|zone| json!(zone))),
-        ("storage", node.is_ephemeral.then(|| json!("ephemeral"))),
-        ("start", node.starts_later.then(|| json!("later"))),
-        ("address", node.address.as_ref().map(|address| json!(address))),
-        ("config", Some(config(&node.config))),
-    ];
-    keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+    let keys = crate::what_if::node_keys(node).into_iter().chain([("config", Some(config(&node.config)))]);
+    keys.filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
 pub fn topic(topic: &Topic) -> Value {

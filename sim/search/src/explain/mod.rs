@@ -80,8 +80,8 @@ pub fn explain(
             remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
         }
         let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
-        let remedy = trials.first_effective(remedies, helps);
-        let remedy = remedy.map(|(remedy, ())| remedy.report(true));
+        let remedy = trials.first_effective(scenario, remedies, helps);
+        let remedy = remedy.map(|(remedy, ())| trials.describe(remedy, true));
         let text = scenario.secrets.hide_known(&explanation.text).into_owned();
         explanations.push((text, ExplanationReport { rows: explanation.rows, remedy }));
     }

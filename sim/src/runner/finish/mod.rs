@@ -48,6 +48,7 @@ impl ScenarioRunner {
             self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
         }
         self.end_invariants(env.probe());
+        self.deferred_failure.take().map_or(Ok(()), Err)?;
         self.check_result_commands()?;
         self.check_intercepts_fired()?;
         self.check_background_commands(env.probe())?;

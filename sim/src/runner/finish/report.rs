@@ -11,6 +11,7 @@ use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolat
 use super::same_event::is_same_event;
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
+use crate::runner::experiment::Ending;
 use crate::runner::recovery::pending;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
@@ -74,6 +75,7 @@ impl ScenarioRunner {
             unsettled: self.unsettled(probe, result),
             proof: None,
             unproved: None,
+            what_if: None,
             virtual_seconds: self.observer.seconds(probe.now()).max(0.0),
             wall_seconds: 0.0,
             events: 0,
@@ -128,11 +130,25 @@ impl ScenarioRunner {
         if result.is_ok() {
             self.name_deciding_invariant(&mut report);
         }
+        self.name_failed_check(&mut report);
         self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(probe, &report);
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
         scenario.secrets.hide_in_report(&mut report);
         report
+    }
+
+    fn name_failed_check(&self, report: &mut RunReport) {
+        if let Ending::FinalExpectation(index) = self.replay.log.ending {
+            report.unsettled.final_expectation = Some(index);
+        }
+        if report.verdict == Verdict::Violation {
+            match self.violation_mismatch() {
+                Some((Mismatch::Unexpected(index), _)) => report.unsettled.violation = Some(index),
+                Some((Mismatch::Missing(_), _)) => report.unsettled.lacks_violation = true,
+                Some((Mismatch::Loss, _)) | None => {}
+            }
+        }
     }
 
     /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs
@@ -244,7 +260,7 @@ impl ScenarioRunner {
         let is_listed =
             |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
         let missing = |required: &[ExpectedViolation]| {
-            if self.replay.may_prevent_violation() {
+            if self.may_prevent_violation() {
                 return None;
             }
 

@@ -25,7 +25,9 @@ impl ScenarioRunner {
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         let started = env.now();
-        let expect = Expect { condition: self.bind_targets(env.probe(), &written.condition)?, ..*written };
+        let within = written.within.map(|within| self.paced(step, within));
+        let expect =
+            Expect { condition: self.bind_targets(env.probe(), &written.condition)?, within, ..*written };
         let (cluster, local) = self.localize(&expect.condition);
         self.select(cluster);
 
@@ -53,6 +55,15 @@ impl ScenarioRunner {
                 report.detail = found;
                 report.gave_up = true;
                 return Ok(());
+            }
+            if self.is_step_set_aside() {
+                // Otherwise the fault that this step watches would end early, and any change would seem to help.
+                if let Some(span) = expect.holds_for {
+                    let left = span.0.saturating_sub(env.now().since(started).0);
+                    self.run_for(env, left)?;
+                }
+                let reason = format!("expected {written}");
+                return Err(RunFailure::Expectation(StepFailure { reason, found: Some(found) }));
             }
             self.focus_film(env.probe(), &expect.condition, &expect.to_string(), &found);
             let failure =
@@ -115,7 +126,7 @@ impl ScenarioRunner {
 
     pub(crate) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         for (index, expect) in self.scenario.clone().finally.expect.iter().enumerate() {
-            if !self.replay.checks_final_expectation(index) {
+            if !self.checks_final_expectation(index) {
                 continue;
             }
             let (cluster, local) = self.localize(expect);

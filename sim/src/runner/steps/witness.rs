@@ -89,7 +89,7 @@ impl ScenarioRunner {
     /// Warns if a step that is about to run will find nothing to repair.
     pub(super) fn warn_of_needless_repair(&mut self, world: &World, step: &Step) {
         // An experiment leaves faults out on purpose.
-        if self.in_chaos || self.replay.has_diverged || self.scenario.is_generated {
+        if self.in_chaos || self.has_left_story() || self.scenario.is_generated {
             return;
         }
         let Some(reason) = self.why_nothing_to_repair(world, &step.verb) else { return };

@@ -54,6 +54,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         unsettled: Default::default(),
         proof: None,
         unproved: None,
+        what_if: None,
         virtual_seconds: seconds(now),
         wall_seconds: seconds(now),
         events: check.entries.len() as u64,

@@ -86,6 +86,8 @@ pub(crate) fn scenario(
         steps,
         invariants,
         finally,
+        what_if: root.field("what_if").filter(|it| it.boolean() == Some(true)).map(|_| crate::SetAside::ALL),
+        source: Default::default(),
         sometimes: sometimes(root.field("sometimes"))?,
         limit,
         recovery_limit: given_limit.unwrap_or(Scenario::DEFAULT_RECOVERY_LIMIT),

@@ -185,11 +185,6 @@ impl Verb {
     pub fn command_line(&self) -> Option<&str> {
         if let Verb::Command(command) = self { Some(&command.line) } else { None }
     }
-
-    /// Returns the time limit of an `expect`, if it has one.
-    pub fn within_mut(&mut self) -> Option<&mut Duration> {
-        if let Verb::Expect(expect) = self { expect.within.as_mut() } else { None }
-    }
 }
 
 /// The syntax of a verb in scenario files.

@@ -1,0 +1,29 @@
+//! The outcome of a what-if beside that of its original run.
+
+/// What a report says about another run of the same seed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WhatIfReport {
+    /// The run has failed under `--set`. This command makes the same changes as a what-if.
+    Offered(String),
+    /// The run is a what-if.
+    Compared(SideBySide),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SideBySide {
+    /// The arguments of `--what-if`, without passwords. An experiment that only leaves out steps has none.
+    pub changes: Vec<String>,
+    pub original_verdict: crate::Verdict,
+    pub original_digest: String,
+    pub rows: Vec<ComparedRow>,
+    /// The indexes of the steps that were set aside, and did not hold.
+    pub unmet_steps: Vec<usize>,
+}
+
+/// One figure of both runs, as it is printed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComparedRow {
+    pub name: String,
+    pub original: String,
+    pub what_if: String,
+}

@@ -1,0 +1,78 @@
+//! What a scenario needs to become a what-if: the file from which to build it again, and the expectations to set aside.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use crate::syntax::schema::{Field, Schema, opt};
+use crate::{Duration, Scenario};
+
+pub(crate) const KEY: Field = opt(
+    "what_if",
+    Schema::Bool,
+    "If true, the scenario is a [what-if](what-if.md): a changed copy whose expectations describe the original. \
+     They do not fail the run, but invariants still do. Default: `false`.",
+);
+
+/// The expectations that describe the original run of a what-if, and so do not fail it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetAside {
+    /// The number of leading steps, with repetitions expanded.
+    pub steps: usize,
+    /// The number of leading entries of `finally.expect`.
+    pub final_expectations: usize,
+    /// Whether the violations that `finally.violations` requires may be missing.
+    pub violations: bool,
+    /// The longest wait of each expectation, by its line and its index. It replaces a longer `within`.
+    pub waits: BTreeMap<(usize, usize), Duration>,
+}
+
+impl SetAside {
+    pub const ALL: SetAside = SetAside {
+        steps: usize::MAX,
+        final_expectations: usize::MAX,
+        violations: true,
+        waits: BTreeMap::new(),
+    };
+}
+
+/// The file, the variant and the overrides from which a scenario was built. `changes` are further overrides.
+pub(crate) trait Rebuild: Send + Sync {
+    fn scenario(&self, changes: &[String]) -> Result<Scenario, String>;
+    fn json(&self, changes: &[String]) -> Option<serde_json::Value>;
+}
+
+/// Builds a scenario again with changes. It is no part of the scenario's meaning, so all sources are equal.
+#[derive(Clone, Default)]
+pub struct ScenarioSource(pub(crate) Option<Arc<dyn Rebuild>>);
+
+impl PartialEq for ScenarioSource {
+    fn eq(&self, _: &ScenarioSource) -> bool {
+        true
+    }
+}
+
+impl fmt::Debug for ScenarioSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ScenarioSource")
+    }
+}
+
+impl Scenario {
+    /// Builds the scenario from its file again, with the arguments of `--what-if` after its own overrides. It keeps what
+    /// the caller has supplied: programs, nodes and functions. An error is rendered for the user.
+    pub fn with_changes(&self, changes: &[String]) -> Result<Scenario, String> {
+        let source = self.source.0.as_ref().ok_or("error: this scenario has no file to change")?;
+        Ok(Scenario {
+            program_host: self.program_host.clone(),
+            observed_nodes: self.observed_nodes.clone(),
+            functions: self.functions.clone(),
+            ..source.scenario(changes)?
+        })
+    }
+
+    /// Returns the JSON into which the pointer of a further change would lead, or `None` if `changes` do not fit it.
+    pub fn json_with_changes(&self, changes: &[String]) -> Option<serde_json::Value> {
+        self.source.0.as_ref()?.json(changes)
+    }
+}
