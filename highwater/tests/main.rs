@@ -34,6 +34,8 @@ mod import;
 mod invariant_outputs;
 mod keep_disks;
 mod kills;
+#[cfg(unix)]
+mod kinds_of_files;
 mod layers;
 mod lessons;
 mod library;
@@ -47,6 +49,7 @@ mod overview;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
 mod project;
+mod records;
 mod scenario_advice;
 mod scenario_errors;
 mod secrets;

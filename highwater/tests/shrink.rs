@@ -113,10 +113,6 @@ fn unshrinkable_input_is_rejected_with_help() {
     let bytes = std::fs::read(&record).unwrap();
     std::fs::write(&cut, &bytes[..bytes.len() / 2]).unwrap();
     refused(&[&cut], "cut-in-half.rec: ");
-    refused(
-        &[&record, "--seed", "5"],
-        "is a record: it already contains the seed, variant, --set and --mutant",
-    );
 }
 
 /// Two replicas are in sync where three are expected, among irrelevant clients and faults.

@@ -16,36 +16,9 @@ fn replay_runs_a_scenario() {
 }
 
 #[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_file_of_another_kind_is_named_and_not_called_damaged() {
-    let project = Project::with(&[("a.json", loses_ten_messages()), ("other.json", json!([1]))]);
-    let outputs =
-        "--record record --film film --edn history --junit junit --sarif sarif --pcap capture --html page";
-    project.write("report", &project.highwater(&format!("run a.json --seed 1 --json {outputs}")).stdout);
-    project.highwater("run a.json --seed 1 -q --film film.gz");
-    project.write("sweep", &project.highwater("sweep a.json --seeds 1..2 --jsonl lines --json").stdout);
-
-    for (file, help) in [
-        ("film", "highwater page film "),
-        ("film.gz", "highwater page film.gz"),
-        ("history", "highwater check history"),
-        ("lines", "sweep --merge"),
-        ("report", "\"reproduce\""),
-        ("sweep", "\"reproduce\""),
-        ("junit", "highwater run SCENARIO"),
-        ("sarif", "highwater run SCENARIO"),
-        ("capture", "highwater run SCENARIO"),
-        ("page", "highwater run SCENARIO"),
-    ] {
-        for command in ["replay", "run", "shrink"] {
-            let printed = project.highwater(&format!("{command} {file}"));
-            printed.assert(2, &[help]);
-            assert!(!printed.stderr.contains("damaged"), "{printed:?}");
-        }
-    }
-    project.highwater("replay other.json").assert(2, &["this is not the record of a run"]);
-    project.highwater("run record").assert(2, &["highwater replay record"]);
-
+fn a_record_with_a_damaged_start_is_still_called_a_record() {
+    let project = Project::with(&[("a.json", expects_leader(1))]);
+    project.highwater("run a.json --seed 1 -q --record record");
     project.write("changed", &format!("x{}", project.read("record")));
     project.highwater("replay changed").assert(2, &["line 1 is damaged"]);
 }
@@ -89,14 +62,6 @@ fn set_acks_reaches_the_producer() {
     let project = Project::with(&[("a.json", loses_ten_messages())]);
     let report = project.highwater("run a.json --seed 1 --json --set acks=all").json();
     assert_eq!((&report["ledger"]["acknowledged"], &report["ledger"]["lost"]), (&json!(10), &json!(0)));
-}
-
-#[test]
-fn a_mistake_in_the_options_of_replay_leads_to_run() {
-    let project = Project::with(&[("a.json", expects_leader(1))]);
-    let conflict = project.highwater("replay a.json --seed 1 --verbose --quiet");
-    conflict.assert(2, &["'--verbose' cannot be used with '--quiet'"]);
-    project.highwater("replay /dev/stdin --seed 1").assert(2, &["use `highwater run`"]);
 }
 
 #[test]

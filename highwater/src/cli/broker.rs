@@ -1,12 +1,13 @@
 //! `highwater broker` and `highwater storage`: a single node configured by Kafka's `server.properties`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use broker_core::event::Event;
 use server::Phase;
 use server::single::{self, FormatOptions, InitialVoters, Properties, SingleNode};
 
+use super::input::{self, Expected};
 use super::printer::{self, Printer};
 use super::{monitoring, out, up};
 
@@ -88,6 +89,14 @@ impl FormatArgs {
     }
 }
 
+/// An error is a message for [`fail`].
+fn read_properties(path: &Path) -> Result<Properties, String> {
+    Properties::read(path).map_err(|error| match input::refusal(path, Expected::NodeProperties) {
+        Some(refusal) => refusal.trim_start_matches("error: ").to_owned(),
+        None => error.to_string(),
+    })
+}
+
 fn fail(message: &dyn std::fmt::Display) -> u8 {
     out::eprintln(&format!("error: {message}"));
     FAILED
@@ -95,7 +104,7 @@ fn fail(message: &dyn std::fmt::Display) -> u8 {
 
 /// Runs a node until it is stopped by a signal or exits by itself.
 pub fn broker(args: &BrokerArgs) -> u8 {
-    let properties = match Properties::read(&args.config) {
+    let properties = match read_properties(&args.config) {
         Ok(properties) => properties,
         Err(message) => return fail(&message),
     };
@@ -153,7 +162,7 @@ fn log_event(printer: &Printer, event: &Event) {
 /// Runs a `storage` subcommand.
 pub fn storage(command: &StorageCommand) -> u8 {
     let result = match command {
-        StorageCommand::Info { config } => match Properties::read(config) {
+        StorageCommand::Info { config } => match read_properties(config) {
             Ok(properties) => {
                 let (text, is_valid) = single::info(&properties);
                 out::plain(&text);
@@ -162,7 +171,7 @@ pub fn storage(command: &StorageCommand) -> u8 {
             Err(error) => return fail(&error),
         },
         StorageCommand::RandomUuid => Ok(single::random_id() + "\n"),
-        StorageCommand::Format(args) => match Properties::read(&args.config) {
+        StorageCommand::Format(args) => match read_properties(&args.config) {
             Ok(properties) => single::format(&properties, &args.options()),
             Err(error) => return fail(&error),
         },

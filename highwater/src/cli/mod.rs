@@ -249,7 +249,7 @@ pub fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "test") {
         match test::options_file::expand(&arguments.split_off(2)) {
             Ok(words) => arguments.extend(words),
-            Err(error) => return ExitCode::from(out::finish(usage_error(&error.to_string()))),
+            Err(error) => return ExitCode::from(out::finish(usage_error(&error.explain()))),
         }
     }
     let cli = match parse(&arguments) {

@@ -94,7 +94,10 @@ def test_a_saved_failure_fails_after_changes_and_passes_after_its_fix(
     path = keep(tmp_path, gate(3, "kill-after-commit", COMMITS_FIRST)["file"])
     [saved] = gate(3, "kill-after-commit", f"time.sleep(0.01); {COMMITS_FIRST}", name="renamed")["test"]["saved"]
     assert saved["repeats"] == path
-    assert highwater("run", path, "--allow-programs").returncode == 3
+    assert saved["same_failure"]
+    done = highwater("run", path, "--allow-programs")
+    assert done.returncode == 3
+    assert "the same failure;" in done.stdout
 
     assert gate(0, "kill-after-commit", CORRECT)["test"]["saved_failures"] == 1
     done = highwater("run", path, "--allow-programs", "--json")

@@ -37,7 +37,8 @@ pub enum FileKind {
     CiReport,
     /// A segment, an index or a snapshot.
     LogFile,
-    /// YAML, properties or Terraform, which may describe a real cluster.
+    Properties,
+    /// YAML or Terraform, which may describe a real cluster.
     Configuration,
     Sheet,
     TestOptions,
@@ -137,6 +138,7 @@ impl FileKind {
             "sh" | "txt" if text.contains("--bootstrap-server") => FileKind::Sheet,
             "py" | "js" | "ts" | "rb" | "go" | "java" | "jar" | "exe" => FileKind::Program,
             _ if text.starts_with("#!") => FileKind::Program,
+            "properties" => FileKind::Properties,
             "tf" => FileKind::Configuration,
             _ if has_cluster_extension(path) && !text.starts_with(['{', '/']) => FileKind::Configuration,
             _ => FileKind::Unknown,

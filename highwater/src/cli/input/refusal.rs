@@ -8,6 +8,8 @@ use serde_json::Value;
 use super::FileKind;
 use crate::cli::{import, sweep_inputs};
 
+/// Precedes the command of a failure in JUnit and SARIF.
+const CI_LABEL: &str = "Reproduce with: ";
 const REPEAT_BY_HAND: &str = "to repeat a run, use `highwater run SCENARIO --seed N`";
 
 /// What a command reads at one place of its command line.
@@ -16,6 +18,7 @@ pub enum Expected {
     Scenario,
     History,
     ClusterFile,
+    NodeProperties,
     SweepLines,
     TestOptions,
     NoFile,
@@ -28,8 +31,12 @@ impl Expected {
             Expected::Scenario => matches!(kind, FileKind::Scenario | FileKind::Record),
             Expected::History => kind == FileKind::History,
             Expected::ClusterFile => {
-                matches!(kind, FileKind::Configuration | FileKind::OtherJson | FileKind::Unknown)
+                matches!(
+                    kind,
+                    FileKind::Configuration | FileKind::Properties | FileKind::OtherJson | FileKind::Unknown
+                )
             }
+            Expected::NodeProperties => matches!(kind, FileKind::Properties | FileKind::Unknown),
             Expected::SweepLines => kind == FileKind::SweepLines,
             Expected::TestOptions => kind == FileKind::TestOptions,
             Expected::NoFile => false,
@@ -41,6 +48,7 @@ impl Expected {
             Expected::Scenario => "a scenario in JSON, or the record of a run",
             Expected::History => "a history in EDN, which `run --edn` writes",
             Expected::ClusterFile => "the configuration of a real cluster",
+            Expected::NodeProperties => "the server.properties of one node",
             Expected::SweepLines => "the lines that --jsonl writes",
             Expected::TestOptions => "a file of options",
             Expected::NoFile => "a command or an option",
@@ -98,7 +106,10 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
         FileKind::Page => ("an HTML page", "open it in a browser".to_owned()),
         FileKind::Picture => ("a picture", "open it in a browser".to_owned()),
         FileKind::Capture => ("a packet capture", format!("open it: wireshark {file}")),
-        FileKind::CiReport => ("a report for a CI system", REPEAT_BY_HAND.to_owned()),
+        FileKind::CiReport => (
+            "a report for a CI system",
+            repeat_reported_run(bytes).unwrap_or_else(|| REPEAT_BY_HAND.to_owned()),
+        ),
         FileKind::LogFile => {
             ("a file of a Kafka log", format!("print it: highwater kafka-dump-log --files {file}"))
         }
@@ -119,7 +130,7 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
         }
         FileKind::Folder => ("a folder", "name a file in it".to_owned()),
         // Only the import knows all that it takes. It cannot read a pipe a second time.
-        FileKind::Configuration | FileKind::OtherJson | FileKind::Unknown => {
+        FileKind::Configuration | FileKind::Properties | FileKind::OtherJson | FileKind::Unknown => {
             match path.is_file().then(|| import::import_files(&[path.to_owned()], &[], None))? {
                 Ok(_) => {
                     let scenario = quote_path(&unused("cluster.json".into()));
@@ -128,11 +139,9 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
                         format!("convert it first: highwater import {file} --out {scenario}"),
                     )
                 }
-                Err(error) if kind == FileKind::Configuration => (
+                Err(error) if matches!(kind, FileKind::Configuration | FileKind::Properties) => (
                     "a configuration file",
-                    format!(
-                        "`highwater import` converts those of a Kafka cluster, but not this one as it is:\n\n{error}"
-                    ),
+                    format!("`highwater import {file}` cannot convert it as it is:\n\n{error}"),
                 ),
                 Err(_) => return None,
             }
@@ -155,20 +164,25 @@ fn unused(wanted: PathBuf) -> PathBuf {
 fn repeat_reported_run(bytes: &[u8]) -> Option<String> {
     let text = text::decode(bytes.to_vec()).ok()?;
     let mut documents = serde_json::Deserializer::from_str(&text).into_iter::<Value>().map_while(Result::ok);
-    let words = documents.find_map(|document| shlex::split(first_command(&document)?))?;
+    let words = documents.find_map(|document| shlex::split(first_command(&document)?)).or_else(|| {
+        let line = text.split_once(CI_LABEL)?.1.split(['\n', '<']).next()?;
+        // A command with an entity of XML would be wrong as it is written.
+        shlex::split(line).filter(|_| !line.contains('&'))
+    })?;
 
     // Anybody may have written the file. So its words are quoted anew, and the permission is left to the user.
     let [program, command, options @ ..] = &words[..] else { return None };
     let options = options.iter().filter(|word| *word != "--allow-programs");
     let options: String = options.map(|word| format!(" {}", quote_argument(word))).collect();
     let is_run = program == "highwater" && ["run", "replay", "audit"].contains(&command.as_str());
-    is_run.then(|| format!("repeat the run in its key \"reproduce\": highwater {command}{options}"))
+    is_run.then(|| format!("repeat the run that it names: highwater {command}{options}"))
 }
 
 fn first_command(value: &Value) -> Option<&str> {
     match value {
         Value::Object(keys) => value["reproduce"].as_str().or_else(|| keys.values().find_map(first_command)),
         Value::Array(items) => items.iter().find_map(first_command),
+        Value::String(message) => message.split_once(CI_LABEL)?.1.lines().next(),
         _ => None,
     }
 }

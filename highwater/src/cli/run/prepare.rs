@@ -124,7 +124,9 @@ fn reproduce(
     repetition: Repetition,
 ) -> String {
     let file = quote_path(&args.scenario);
-    let mut line = match repetition.is_of_recorded_run() {
+    // The page takes the seed from this command, since JavaScript would round a large number.
+    let has_film = args.html.is_some() || args.film.is_some();
+    let mut line = match args.is_replay && repetition.is_of_recorded_run() && !has_film {
         true => format!("highwater replay {file}"),
         false => format!("highwater run {file} --seed {seed}"),
     };

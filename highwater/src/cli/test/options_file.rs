@@ -11,6 +11,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, Args, Command};
 
 use super::args::TestArgs;
+use crate::cli::input::{self, Expected};
 
 pub const DEFAULT_PATH: &str = "highwater.args";
 const MAX_BYTES: u64 = 256 << 10;
@@ -23,6 +24,14 @@ pub enum OptionsFileError {
     Unreadable { path: PathBuf, error: std::io::Error },
     #[error("error: {}:{line}: {problem}", path.display())]
     Invalid { path: PathBuf, line: usize, problem: String },
+}
+
+impl OptionsFileError {
+    /// Returns the message, which names the kind of a file that has no options.
+    pub fn explain(&self) -> String {
+        let (OptionsFileError::Unreadable { path, .. } | OptionsFileError::Invalid { path, .. }) = self;
+        input::refusal(path, Expected::TestOptions).unwrap_or_else(|| self.to_string())
+    }
 }
 
 /// A line, counted from 1, and what is wrong with it.

@@ -124,7 +124,7 @@ impl Summary<'_> {
             if let Some(path) = &saved.kept_as {
                 let result = match saved.differs_from_kept {
                     true => "is not reproduced, but its faults lead to another failure.",
-                    false => "fails again. It is the same failure.",
+                    false => "fails again.\nIt is the same failure.",
                 };
                 text += &format!("The saved failure {} {result}\n", path.display());
             }
