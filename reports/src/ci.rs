@@ -139,7 +139,7 @@ pub fn run_suite(report: &RunReport, file: String) -> Suite {
     for (program, warnings) in report.programs.iter().map(|(name, program)| (name, &program.warnings)) {
         cases.extend(warnings.iter().map(|warning| warning_case(program, warning, &report.reproduce)));
     }
-    Suite { name, file, seconds: report.wall_seconds, summary: Some(report.summary_with_replay()), cases }
+    Suite { name, file, seconds: report.wall_seconds, summary: Some(report.verdict_text()), cases }
 }
 
 /// Builds the case of a warning about a program, which passes.

@@ -29,14 +29,14 @@ pub enum ReplayResult {
 }
 
 impl RunReport {
-    /// Returns the text beside the verdict. The result of a replay leads, so that it is never wrapped to another line.
-    pub fn summary_with_replay(&self) -> String {
+    /// Puts the result of a replay before the text beside the verdict, so that it is never wrapped to another line.
+    pub(crate) fn after_replay_result(&self, text: String) -> String {
         let result = match self.scope.replay.as_ref().map(|replay| replay.result) {
             Some(ReplayResult::SameFailure) => "the same failure",
             Some(ReplayResult::NotReproduced) => "not reproduced",
             Some(ReplayResult::NewFailure) => "the recorded run passed",
-            Some(ReplayResult::PassedAgain) | None => return self.summary(),
+            Some(ReplayResult::PassedAgain) | None => return text,
         };
-        format!("{result}; {}", self.summary())
+        format!("{result}; {text}")
     }
 }

@@ -19,12 +19,11 @@ impl RunReport {
         let shows_harm = counts.lost > 0 || counts.results.is_some_and(|it| it.missing + it.repeated > 0);
         let deciding = self.unsettled.violation.and_then(|index| self.violations.get(index));
 
-        match deciding.filter(|_| !shows_harm) {
-            Some(found) if found.invariant().is_some() => {
-                format!("an invariant is broken; {}", self.summary_with_replay())
-            }
-            Some(found) => format!("{}; {}", found.name, self.summary_with_replay()),
-            None => self.summary_with_replay(),
-        }
+        let figures = self.summary();
+        self.after_replay_result(match deciding.filter(|_| !shows_harm) {
+            Some(found) if found.invariant().is_some() => format!("an invariant is broken; {figures}"),
+            Some(found) => format!("{}; {figures}", found.name),
+            None => figures,
+        })
     }
 }

@@ -20,6 +20,15 @@ pub struct SideBySide {
     pub unmet_steps: Vec<usize>,
 }
 
+impl crate::RunReport {
+    /// Returns the command to which the options of a what-if can be added. A run of the library may have none.
+    pub fn run_command(&self) -> Option<&str> {
+        let is_command =
+            ["highwater run ", "highwater replay "].iter().any(|start| self.reproduce.starts_with(start));
+        is_command.then_some(self.reproduce.as_str())
+    }
+}
+
 /// One figure of both runs, as it is printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComparedRow {

@@ -13,7 +13,6 @@ mod check;
 mod ci;
 mod compare;
 mod ctl;
-mod experiment;
 mod explore;
 mod files;
 mod film;
@@ -54,6 +53,7 @@ mod ui;
 mod up;
 mod verbosity;
 mod wait;
+mod what_if;
 
 use std::ffi::OsString;
 use std::io::IsTerminal;

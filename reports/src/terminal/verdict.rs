@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, what_if, wrapped};
+use crate::replay::ReplayReport;
 use crate::{RunReport, Verdict, plain};
 
 pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>, verbosity: Verbosity) {

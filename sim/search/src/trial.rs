@@ -205,8 +205,7 @@ impl<'a> Trials<'a> {
     /// Returns a remedy that has been tried as a report has it, with the command that repeats its trial.
     pub(crate) fn describe(&self, remedy: Remedy, helps: bool) -> RemedyReport {
         let tried = &self.tried[self.position_of(&remedy).expect("only a remedy that was tried is reported")];
-        let run = &self.original.reproduce;
-        let command = run.starts_with("highwater run ").then(|| format!("{run}{}", tried.arguments));
+        let command = self.original.run_command().map(|run| format!("{run}{}", tried.arguments));
         RemedyReport {
             text: remedy.text,
             settings: remedy.settings,

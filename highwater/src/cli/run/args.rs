@@ -8,10 +8,10 @@ use render::svg;
 use crate::cli::apache::KafkaArgs;
 use crate::cli::changes::Changes;
 use crate::cli::ci::CiArgs;
-use crate::cli::experiment::ExperimentArgs;
 use crate::cli::live::LiveArgs;
 use crate::cli::stacks::StacksArgs;
 use crate::cli::verbosity::VerbosityArgs;
+use crate::cli::what_if::WhatIfArgs;
 
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
@@ -80,7 +80,7 @@ pub struct RunArgs {
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
-    pub experiment: ExperimentArgs,
+    pub what_if: WhatIfArgs,
     #[command(flatten)]
     pub kafka: KafkaArgs,
     /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report

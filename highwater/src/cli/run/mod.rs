@@ -16,7 +16,7 @@ use super::replay::Repetition;
 use super::run_output::RunOutput;
 use super::saved_failure::{self, Retrial};
 use super::write::{self, Readers};
-use super::{apache, files, film, live, out, record, wait};
+use super::{apache, files, film, live, out, record, wait, what_if};
 use crate::{Error, ErrorKind};
 use scenario::Scenario;
 use search::sweep::failure_id::FailureId;
@@ -60,9 +60,8 @@ impl From<(u8, String)> for Abort {
 
 /// `retrial` is set if a saved failure is run in another timing than the recorded one.
 fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort> {
-    let run = prepare(args, retrial.and_then(|retrial| retrial.timing.as_ref()))?;
-    let PreparedRun { input, scenario, overrides, seed, .. } = &run;
-    let file = &input.file;
+    let mut run = prepare(args, retrial.and_then(|retrial| retrial.timing.as_ref()))?;
+    let PreparedRun { scenario, seed, .. } = &run;
     if !args.json {
         let drawn = scenario.drawn(*seed).map_err(|problem| format!("error: with seed {seed}: {problem}"))?;
         announce(&drawn, *seed, args.verbosity.level());
@@ -74,14 +73,22 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
         let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)
             .map_err(|error| format!("error: {error}"))?;
         report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
-        return Ok(publish_report(args, &file.path, &output, &report, None));
+        return Ok(publish_report(args, &run.input.file.path, &output, &report, None));
     }
 
-    let experiment = args.experiment.prepare(scenario, *seed, &handle, args.json)?;
+    let original = args.what_if.run_original(&mut run.scenario, run.seed, &handle, args.json)?;
+    let PreparedRun { input, scenario, overrides, seed, .. } = &run;
+    let file = &input.file;
+
+    let experiment = original.as_ref().and_then(|original| original.experiment.clone());
     let mut options = run_options(args, &run, experiment, &handle);
     output.extend_options(scenario, &mut options);
     let mut outcome = simulate(args, &run, &options, &handle)?;
     run.repetition.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
+    outcome.report.what_if = match original {
+        Some(original) => original.beside(scenario, &outcome.report),
+        None => what_if::offer(run.as_what_if.as_ref(), scenario, &outcome.report),
+    };
 
     // A saved failure may yet be run in another timing, and gets warnings that belong above its timeline.
     if input.saved_failure().is_none() {

@@ -2,6 +2,7 @@
 
 use scenario::text::quote_path;
 use scenario::{Implementation, Scenario};
+use search::what_if::WhatIf;
 use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::RunError;
 
@@ -23,6 +24,8 @@ pub(super) struct PreparedRun {
     /// Identifies the run in the folder of `--keep-disks`.
     pub mark: String,
     pub reproduce: String,
+    /// The command with `--what-if` in place of each `--set`, if there is any.
+    pub as_what_if: Option<String>,
 }
 
 /// Loads the scenario, chooses the seed, and refuses what cannot run.
@@ -39,12 +42,17 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     }
 
     let variant = input.variant(args.variant.as_deref());
-    let (mut scenario, overrides) =
+    let (mut scenario, mut overrides) =
         changes.apply(&input.file, variant, &input.overrides(&changes.overrides))?;
     let seed = timing.map(|timing| timing.seed).or(args.seed).or(input.seed());
+    args.what_if.check_seed(seed)?;
     let seed = seed.unwrap_or_else(source::random_seed);
 
-    let build = record::build() + &args.kafka.arguments() + &args.experiment.arguments();
+    let changed = args.what_if.preview(&scenario, seed)?;
+    let what_if = args.what_if.arguments(changed.as_ref().unwrap_or(&scenario));
+    overrides.extend(args.what_if.overrides());
+
+    let build = record::build() + &args.kafka.arguments() + &what_if;
     let mark = files::run_mark(&input.file.text, &overrides, variant, seed, &build);
     check_output_paths(args, &mark)?;
     if let Ok(drawn) = scenario.drawn(seed) {
@@ -62,6 +70,9 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     if let Ok(drawn) = scenario.drawn(seed) {
         apache::check(&drawn, &input.file)?;
     }
+    if let Some(changed) = changed {
+        apache::check(&Scenario { observed_nodes: scenario.observed_nodes.clone(), ..changed }, &input.file)?;
+    }
 
     let is_on_core = !args.live.live && scenario.distribution().is_none();
     if is_on_core && timing.is_none() && input.saved_failure().is_some_and(SavedFailure::was_on_kafka) {
@@ -72,15 +83,16 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
         Some(_) => Repetition::Scenario,
         None => repetition(args, &input, &overrides, seed),
     };
-    let reproduce = reproduce(args, &changes, &scenario, seed, repetition);
-    Ok(PreparedRun { input, scenario, overrides, repetition, seed, mark, reproduce })
+    let as_what_if = as_what_if(args, &scenario, seed);
+    let reproduce = reproduce(args, &changes, &scenario, seed, repetition) + &what_if;
+    Ok(PreparedRun { input, scenario, overrides, repetition, seed, mark, reproduce, as_what_if })
 }
 
 /// Returns how closely the options follow the stored run, and says so if another build has recorded it.
 fn repetition(args: &RunArgs, input: &Input, overrides: &[String], seed: u64) -> Repetition {
     let is_unchanged = overrides == input.overrides(&[])
         && input.variant(args.variant.as_deref()) == input.variant(None)
-        && args.experiment.arguments().is_empty()
+        && !args.what_if.is_given()
         && !args.live.live;
     match &input.stored {
         _ if !is_unchanged => Repetition::None,
@@ -115,7 +127,16 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
     args.keep_disks.as_ref().map_or(Ok(()), |dir| files::check_disks(dir, mark))
 }
 
-/// Returns the command that reproduces a run.
+fn as_what_if(args: &RunArgs, scenario: &Scenario, seed: u64) -> Option<String> {
+    if args.changes.overrides.is_empty() {
+        return None;
+    }
+    let mut others = args.changes.clone();
+    let what_if = WhatIf { changes: std::mem::take(&mut others.overrides) };
+    Some(reproduce(args, &others, scenario, seed, Repetition::None) + &what_if.arguments(scenario))
+}
+
+/// Returns the command that reproduces a run, without the options of a what-if.
 fn reproduce(
     args: &RunArgs,
     changes: &Changes,
@@ -138,6 +159,5 @@ fn reproduce(
         line.push_str(" --live");
     }
     line += &args.kafka.arguments();
-    line += &args.experiment.arguments();
     line
 }

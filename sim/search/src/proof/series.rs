@@ -54,9 +54,8 @@ impl Bench<'_> {
         let suspects = suspects::ranked(&self.log, &clues);
         let later = suspects::faults_after(&self.log, clues.until_seconds);
 
-        // An audit, a record or a test of the library is repeated by a command that knows no experiments.
-        let run_command = Some(original.reproduce.clone())
-            .filter(|it| it.starts_with("highwater run ") || it.starts_with("highwater replay "));
+        // An audit or a test of the library is repeated by a command that knows no experiments.
+        let run_command = original.run_command().map(str::to_owned);
         let mut proof = Proof { symptom: symptom.kind(), run_command, ..Proof::default() };
         // A wait is told from later ones by its time.
         if symptom.counts_at_any_time() {
