@@ -59,7 +59,7 @@ impl Scenario {
         Ok(Scenario::new(file.map_err(Error::from_load)?, None))
     }
 
-    /// Loads one of the scenarios that `highwater scenarios` lists.
+    /// Loads one of the scenarios that `highwater scenarios --all` lists.
     pub fn builtin(name: &str) -> Result<Scenario, Error> {
         let (path, text) = source::by_name(name).ok_or_else(|| {
             let help = source::help_for_unknown(Path::new(name));

@@ -454,9 +454,12 @@ fn schema_and_scenario_list_are_printed() {
     let position = |name| list.find(name).unwrap();
     assert!(
         position("kill-broker-1") < position("grow-the-cluster")
-            && position("grow-the-cluster") < position("A01")
+            && position("grow-the-cluster") < position("chaos-small")
     );
-    assert!(stdout(&highwater(&["scenarios", "--all"])).lines().count() > 2 * list.lines().count());
+    let all = stdout(&highwater(&["scenarios", "--all"]));
+    for name in ["A01", "woken-for-nothing", "hundred-brokers"] {
+        assert!(all.contains(name) && !list.contains(name), "{name}");
+    }
     assert!(list.lines().all(|l| l.chars().count() <= 80), "{list}");
 }
 

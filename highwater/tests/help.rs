@@ -28,6 +28,29 @@ fn every_command_is_in_one_group() {
 }
 
 #[test]
+fn the_help_leads_with_the_main_job() {
+    let help = stdout("--help");
+    let commands = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    assert_eq!(Vec::from_iter(commands.take(5)), ["learn", "new", "run", "sweep", "shrink"]);
+}
+
+#[test]
+fn the_short_help_fits_a_screen_and_the_long_one_has_every_option() {
+    let mut cli = highwater::cli::command().term_width(100);
+    cli.build();
+    for command in cli.get_subcommands_mut() {
+        let short = command.render_help().to_string();
+        assert!(short.lines().count() <= 60, "{short}");
+
+        let long = command.render_long_help().to_string();
+        for option in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long)
+        {
+            assert!(long.contains(&format!(" --{option}")), "{command} --{option}");
+        }
+    }
+}
+
+#[test]
 #[ignore = "slow: cargo slow-tests"]
 fn every_command_has_examples_that_parse() {
     let reference = stdout("man --markdown");

@@ -10,10 +10,10 @@ const GROUPS: [(&str, &str); 14] = [
     ("labs", "Labs: one failure each, in full detail"),
     ("course", "Exercises: tasks for students, described in docs/course"),
     ("incidents", "Incidents: outages in production, each with a variant that repairs it"),
+    ("chaos", "Chaos: random faults, drawn from the seed"),
     ("lessons", "Lessons: the course of `highwater learn`"),
     ("challenges", "Challenges: the end of that course"),
     ("anomalies", "Anomalies: what can go wrong, each with a variant that fixes it"),
-    ("chaos", "Chaos: random faults, drawn from the seed"),
     ("single-faults", "Single faults: one kind of fault at a time"),
     ("upgrades", "Upgrades: where releases of Apache Kafka differ, for `highwater compare`"),
     ("kills", "Kills: groups and transactions while processes are killed"),
@@ -22,16 +22,16 @@ const GROUPS: [(&str, &str); 14] = [
     ("faults", "Faults: regression tests for bugs that the simulator found in Highwater"),
     ("bench", "Bench: benchmarks"),
 ];
-/// The number of leading groups that are listed with titles even without `--all`.
-const MAIN_GROUPS: usize = 3;
+/// The number of leading groups that are listed without `--all`.
+const MAIN_GROUPS: usize = 4;
 const FOOTER: &str = "\
 Run one:         highwater run kill-broker-1
 Copy from one:   highwater scenarios kill-broker-1 > my-own.json
-All titles:      highwater scenarios --all
 ";
+const OTHERS: &str = "List the rest:   highwater scenarios --all   (variants, lessons, anomalies, …)\n";
 
-/// The width of the column of names. A longer name gets a line of its own.
-const NAME_WIDTH: usize = 26;
+/// The width of the column of names.
+const NAME_WIDTH: usize = 22;
 
 /// Prints the file of a scenario.
 pub fn show(name: &str) -> u8 {
@@ -41,44 +41,41 @@ pub fn show(name: &str) -> u8 {
     }
 }
 
-/// Lists all scenarios within 80 columns.
-pub fn list(all_titles: bool) -> u8 {
+/// Lists the scenarios that a user would run, or all with their variants, within 80 columns.
+pub fn list(all: bool) -> u8 {
     let scenarios = builtin::all();
+    let groups = if all { &GROUPS[..] } else { &GROUPS[..MAIN_GROUPS] };
     let mut text = String::new();
-    for (index, (group, heading)) in GROUPS.into_iter().enumerate() {
+    for (group, heading) in groups {
         let _ = writeln!(text, "{heading}");
-        let members = scenarios.iter().filter(|(folder, _, _)| folder == group);
-        if all_titles || index < MAIN_GROUPS {
-            members.for_each(|(_, name, source)| write_entry(&mut text, name, source));
-        } else {
-            let names: Vec<&str> = members.map(|(_, name, _)| name.as_str()).collect();
-            let options = textwrap::Options::new(80)
-                .initial_indent("  ")
-                .subsequent_indent("  ")
-                .word_splitter(textwrap::WordSplitter::NoHyphenation);
-            let _ = writeln!(text, "{}", textwrap::fill(&names.join("  "), options));
+        for (_, name, source) in scenarios.iter().filter(|(folder, _, _)| folder == group) {
+            let title = title(name, source, all).unwrap_or_else(|error| format!("cannot be read: {error}"));
+            write_entry(&mut text, name, &title);
         }
         text.push('\n');
     }
-    super::print(&(text + FOOTER))
+    super::print(&(text + FOOTER + if all { "" } else { OTHERS }))
 }
 
-fn write_entry(text: &mut String, name: &str, source: &str) {
-    let title = title(name, source).unwrap_or_else(|error| format!("cannot be read: {error}"));
-    let mut name = name;
-    if name.len() > NAME_WIDTH {
-        let _ = writeln!(text, "  {}", std::mem::take(&mut name));
-    }
-    for line in textwrap::wrap(&title, 76 - NAME_WIDTH) {
-        let _ = writeln!(text, "  {:<NAME_WIDTH$}  {line}", std::mem::take(&mut name));
-    }
+/// Writes a name, and its title in a column. A long name pushes only the first line of its title to the right.
+fn write_entry(text: &mut String, name: &str, title: &str) {
+    let first = format!("  {name:<NAME_WIDTH$}  ");
+    let rest = " ".repeat(NAME_WIDTH + 4);
+    let options = textwrap::Options::new(reports::terminal::WIDTH)
+        .initial_indent(&first)
+        .subsequent_indent(&rest)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let _ = writeln!(text, "{}", textwrap::fill(title, options));
 }
 
-/// Returns the title of a scenario, followed by the names of its variants.
-fn title(name: &str, source: &str) -> Result<String, scenario::LoadError> {
+/// Returns the title of a scenario, which the names of its variants may follow.
+fn title(name: &str, source: &str, with_variants: bool) -> Result<String, scenario::LoadError> {
     let file = scenario::parse(Path::new(name), source.to_owned())?;
-    let title = file.variant(None)?.title;
-    Ok(if file.variants.is_empty() { title } else { format!("{title} (also: {})", file.variants.join(", ")) })
+    let mut title = file.variant(None)?.title;
+    if with_variants && !file.variants.is_empty() {
+        let _ = write!(title, " (also: {})", file.variants.join(", "));
+    }
+    Ok(title)
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ enum Command {
     /// It has all options of `run`. The verdict says whether the failure is the recorded one. Exits with 5 if this build
     /// wrote the record and the run differs.
     Replay(Box<run::RunArgs>),
-    /// Run scenarios and all their variants over many seeds
+    /// Run scenarios with many seeds, to find one that fails
     Sweep(sweep::SweepArgs),
     /// Find what your cluster loses, and how long it is down, when one part fails
     ///
@@ -134,11 +134,11 @@ enum Command {
     Scenarios {
         /// The scenario to print
         name: Option<String>,
-        /// Show the title of every scenario, not only of labs, exercises and incidents
+        /// Also list the variants, the anomalies, and Highwater's own tests and benchmarks
         #[arg(long, conflicts_with = "name")]
         all: bool,
     },
-    /// Open a course on replication in your browser, or write it to one file
+    /// Open a course on how Kafka fails, or write it to one file
     Learn(learn::LearnArgs),
     /// Write runs to a single HTML page that works offline
     Page(page::PageArgs),
@@ -184,17 +184,14 @@ Start with a lab:
 
 Then:
 
-  highwater learn                                  a course for beginners
-  highwater ui                                     the labs in your browser
-  highwater shell                                  a shell for your lab sheet
-  highwater scenarios                              list the built-in scenarios
-  highwater new                                    create a starter scenario
-  highwater run kill-broker-1 --seed 7             the same run every time
-  highwater sweep kill-broker-1 --seeds 1..100     the same lab a hundred times
-  highwater run my-own.json                        run your own scenario
-  highwater test --from a --to b -- ./my-service   test your own program
-  highwater up                                     a real Kafka cluster
-  highwater --help                                 all commands
+  highwater learn                             a course on how Kafka fails
+  highwater new                               write my-scenario.json
+  highwater run my-scenario.json              run it once
+  highwater sweep my-scenario.json --seeds 1..100
+                                              look for a seed that fails
+  highwater shrink my-scenario.json --seed N  reduce that failure to a few steps
+
+`highwater scenarios` lists the other labs, and `highwater --help` all commands.
 ";
 
 /// Returns the definition of all commands, with their help.

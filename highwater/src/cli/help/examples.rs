@@ -5,12 +5,13 @@
 #[rustfmt::skip]
 const EXAMPLES: &[(&str, &str, &str)] = &[
     ("", "Run a first lab", "run kill-broker-1"),
-    ("", "Show the options and examples of a command", "help test"),
+    ("", "Show the common options of a command; --help shows all", "run -h"),
     ("", "List the topics of a real cluster", "kafka-topics --bootstrap-server localhost:9092 --list"),
     ("run", "Run a lab; the same seed gives the same run", "kill-broker-1 --seed 7"),
     ("run", "Run it on Apache Kafka itself", "kill-broker-1 --seed 7 --kafka 4.3.1"),
     ("run", "Write the run as a page", "min-isr --html run.html"),
-    ("run", "Change a value of the scenario", "min-isr --set /topics/0/config/min.insync.replicas=1"),
+    ("run", "Compare the outcome with that of a safer setting", "acks-1-loses --seed 7 --what-if acks=all"),
+    ("run", "Change a setting, and keep the expectations", "kill-broker-1 --seed 7 --set linger.ms=20"),
     ("scenarios", "List the labs, exercises and incidents", ""),
     ("scenarios", "Print one, as a start for your own", "kill-broker-1"),
     ("learn", "Open the course", ""),

@@ -1,9 +1,10 @@
 //! The help of the command line. `--help`, the manual page and docs/cli.md all come from clap's definitions, to which
-//! this module adds the groups of commands and the examples.
+//! this module adds the groups of commands, the examples, and the choice of options for `-h`.
 
 mod examples;
 pub mod manual;
 pub mod markdown;
+pub mod short;
 
 use std::fmt::Write;
 
@@ -11,12 +12,12 @@ use clap::Command;
 
 use super::out;
 
-/// The commands by task.
+/// The commands by task. The first group is the way through the main job, in its order.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Learn and teach", &["learn", "run", "scenarios", "ui", "shell", "page", "grade"]),
+    ("Start here", &["learn", "new", "run", "sweep", "shrink"]),
+    ("Work with scenarios", &["scenarios", "replay", "explore", "import", "schema"]),
+    ("Teach", &["ui", "shell", "page", "grade"]),
     ("Test your program or configuration", &["test", "audit", "compare", "matrix", "check"]),
-    ("Write a scenario", &["new", "import", "schema"]),
-    ("Find and reproduce failures", &["sweep", "explore", "shrink", "replay"]),
     ("Run a real cluster", &["up", "ctl", "broker", "storage"]),
     ("Kafka's tools (the other kafka-* commands work too, on any cluster)", &["kafka-dump-log"]),
     ("Get help", &[HELP, "man", "completions"]),
@@ -41,7 +42,7 @@ pub fn complete(cli: Command) -> Command {
         }
     }
     let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}\n");
-    with_examples(cli, "highwater", &template)
+    with_examples(cli.mut_subcommands(short::hide_rare_options), "highwater", &template)
 }
 
 fn about(cli: &Command, name: &str) -> String {

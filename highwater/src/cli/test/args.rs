@@ -9,6 +9,7 @@ use scenario::program::InputFilter;
 use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, SchemaArgs};
 use crate::cli::apache::KafkaArgs;
 use crate::cli::ci::CiArgs;
+use crate::cli::help::short::hide_rare_options;
 use crate::cli::spelling;
 use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
 use crate::cli::up::passwords;
@@ -31,11 +32,6 @@ pub struct TestArgs {
     /// With neither input nor results, only the program's requests are checked.
     #[arg(long, value_name = "TOPIC")]
     pub to: Vec<String>,
-    /// A topic for inputs that the program gives up, which are counted and not lost; may be repeated
-    ///
-    /// Topics with dlt, dlq or dead-letter in their name need no option.
-    #[arg(long, value_name = "TOPIC", requires = "source")]
-    pub dead_letters: Vec<String>,
     /// Another topic that must exist from the start; may be repeated
     ///
     /// Other topics are created when a client asks for that, as in Kafka.
@@ -44,95 +40,6 @@ pub struct TestArgs {
     /// Partitions of each topic, from 1 to 12 [default: 3, and varied by later seeds]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=12))]
     pub partitions: Option<u32>,
-    /// Require the final state of a run without faults, in place of results for each input
-    ///
-    /// The state is the lines of --results in any order, and the last value for each key of the topics of --to. This
-    /// tests counters and aggregates.
-    #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only", "result_id"])]
-    pub same_state: bool,
-    /// The program's delivery guarantee [default: at-least-once]
-    ///
-    /// Repeated results fail only at-most-once and exactly-once.
-    #[arg(long, value_parser = spelling::guarantee())]
-    pub guarantee: Option<String>,
-    /// Also require that the results for each key are in the order of their inputs
-    #[arg(long, requires = "from")]
-    pub ordered: bool,
-    /// Require a result only for the inputs whose value contains a match of this regular expression
-    /// [default: all but those that the program skips in two runs without faults]
-    #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter)]
-    pub only: Option<String>,
-    /// Do not compare this field of the results with the runs without faults; may be repeated
-    ///
-    /// Name it as the report does, such as customer.name or 'column 3'. The name of an object covers all its fields.
-    #[arg(long, value_name = "NAME", requires = "source", conflicts_with = "same_state")]
-    pub ignore_field: Vec<String>,
-    /// Number of processes of the program, from 1 to 10
-    ///
-    /// With two or more, partitions move between them. Derive a transactional.id from the variable
-    /// HIGHWATER_INSTANCE.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
-    pub instances: u32,
-    /// Search with this range of seeds, inclusive, in place of the gate
-    ///
-    /// A search without it has 1..100, or 1..50 with only named --faults. With --budget it has as many as fit, and with
-    /// --live one for each kind of fault.
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
-    pub seeds: Option<Seeds>,
-    /// Inputs per second for each source, from 0.1 to 10000 [default: 20, and varied by later seeds]
-    #[arg(long, value_name = "N", requires = "source", value_parser = parse_rate)]
-    pub rate: Option<f64>,
-    /// Start the input only when the program reads, and the faults only when it has committed
-    ///
-    /// This accepts that a new group with auto.offset.reset=latest skips earlier input.
-    #[arg(long, requires = "from")]
-    pub warm_up: bool,
-    /// Set an environment variable of the program; may be repeated
-    ///
-    /// Reports hide its value unless the program prints it. The saved scenario of a failure keeps it.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
-    pub env: Vec<(String, String)>,
-    /// Do not give a JVM the options that shorten its start
-    #[arg(long)]
-    pub no_jvm_defaults: bool,
-    /// Restart the program when this liveness probe fails: a port and a path such as ':8080/health', or a command
-    ///
-    /// As in Kubernetes, the probe checks every 10 s, waits 1 s for the result, and restarts after 3 failures in a row.
-    #[arg(long, value_name = "PROBE", conflicts_with = "live")]
-    pub liveness: Option<String>,
-    /// Inject only these kinds of faults; one of the search starts a search [default: all that apply]
-    #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind())]
-    pub faults: Vec<FaultKind>,
-    /// Do not inject these kinds of faults, nor other kinds that can have the same effect
-    #[arg(
-        long,
-        value_name = "KIND,…",
-        value_delimiter = ',',
-        alias = "without",
-        value_parser = fault_kind(),
-        conflicts_with = "faults",
-        hide_possible_values = true
-    )]
-    pub skip: Vec<FaultKind>,
-    /// Search, but do not aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
-    ///
-    /// Named faults are not affected. To get past one known bug, prefer an entry in highwater-accepted.json.
-    #[arg(long, value_name = "API[:ERROR],…", value_delimiter = ',', value_parser = Exclusion::parse, conflicts_with = "live")]
-    pub skip_at: Vec<Exclusion>,
-    /// Fail if the program crashes in a run whose faults are all retriable
-    #[arg(long)]
-    pub fail_on_crash: bool,
-    /// Fail if an acknowledged message is lost, even if Kafka allows the loss, as it does with acks=1
-    #[arg(long)]
-    pub fail_on_loss: bool,
-    /// The program's time to catch up after the last fault, in virtual time
-    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
-    pub within: f64,
-    /// Give up a seed whose programs have used this much processor time (exits with 7 unless a seed fails)
-    ///
-    /// A long run gets this time for every three of its faults.
-    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "2m", conflicts_with = "live")]
-    pub cpu_limit: f64,
     /// Read options, and after `--` the command, from this file [default: highwater.args, unless the command line has
     /// a command and --from, --to or --request]
     ///
@@ -149,47 +56,6 @@ pub struct TestArgs {
         conflicts_with_all = ["seeds", "jobs", "budget", "keep_going", "shard", "merge", "live", "KafkaArgs", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
     )]
     pub print: Option<u64>,
-    /// Run on real nodes on this machine, in real time
-    ///
-    /// A failure is not shrunk, and a seed repeats the faults but not their timing.
-    #[arg(long, conflicts_with_all = ["html", "KafkaArgs"])]
-    pub live: bool,
-    #[command(flatten)]
-    pub kafka: KafkaArgs,
-    /// Number of parallel runs, of which at most 16 are used [default: the number of cores; with --live, 1]
-    #[arg(long, value_name = "N")]
-    pub jobs: Option<usize>,
-    /// Search for this much real time, such as 30s, 10m or 2h
-    ///
-    /// The exit code is 7 if it ends before the last of --seeds, or before each named fault was tried.
-    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
-    pub budget: Option<f64>,
-    /// Go on after a failure, and show each kind of failure once
-    #[arg(long)]
-    pub keep_going: bool,
-    /// Search with every Nth seed: 2/5 is the second of five shards
-    ///
-    /// The lines of --jsonl then have all that --merge needs, including the saved scenarios with the values of --env.
-    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
-    pub shard: Option<(u64, u64)>,
-    /// Run nothing; merge the --jsonl files of all shards of this test, and save their scenarios
-    ///
-    /// --html then writes only the overview.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl"])]
-    pub merge: Vec<PathBuf>,
-    /// Write an overview, index.html, and a page of each saved failure to this directory
-    #[arg(long, value_name = "DIR")]
-    pub html: Option<PathBuf>,
-    /// Write one line of JSON per run to this file, in seed order; `-` is standard output
-    #[arg(long, value_name = "FILE")]
-    pub jsonl: Option<PathBuf>,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    #[command(flatten)]
-    pub ci: CiArgs,
     /// The program and its arguments. It runs with your rights and without a sandbox
     ///
     /// It starts in the current directory, finds the brokers in KAFKA_BOOTSTRAP_SERVERS, and is started again a
@@ -198,14 +64,156 @@ pub struct TestArgs {
     pub command: Vec<String>,
     #[command(flatten)]
     pub input: InputArgs,
-    #[command(flatten)]
-    pub connection: ConnectionArgs,
-    #[command(flatten)]
-    pub schemas: SchemaArgs,
+    /// Inputs per second for each source, from 0.1 to 10000 [default: 20, and varied by later seeds]
+    #[arg(long, value_name = "N", requires = "source", value_parser = parse_rate, help_heading = "Input")]
+    pub rate: Option<f64>,
+    /// Start the input only when the program reads, and the faults only when it has committed
+    ///
+    /// This accepts that a new group with auto.offset.reset=latest skips earlier input.
+    #[arg(long, requires = "from", help_heading = "Input")]
+    pub warm_up: bool,
+    /// The program's delivery guarantee [default: at-least-once]
+    ///
+    /// Repeated results fail only at-most-once and exactly-once.
+    #[arg(long, value_parser = spelling::guarantee(), help_heading = "Checks")]
+    pub guarantee: Option<String>,
+    /// Also require that the results for each key are in the order of their inputs
+    #[arg(long, requires = "from", help_heading = "Checks")]
+    pub ordered: bool,
+    /// Require the final state of a run without faults, in place of results for each input
+    ///
+    /// The state is the lines of --results in any order, and the last value for each key of the topics of --to. This
+    /// tests counters and aggregates.
+    #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only", "result_id"], help_heading = "Checks")]
+    pub same_state: bool,
+    /// Require a result only for the inputs whose value contains a match of this regular expression
+    /// [default: all but those that the program skips in two runs without faults]
+    #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter, help_heading = "Checks")]
+    pub only: Option<String>,
+    /// Do not compare this field of the results with the runs without faults; may be repeated
+    ///
+    /// Name it as the report does, such as customer.name or 'column 3'. The name of an object covers all its fields.
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "source",
+        conflicts_with = "same_state",
+        help_heading = "Checks"
+    )]
+    pub ignore_field: Vec<String>,
+    /// A topic for inputs that the program gives up, which are counted and not lost; may be repeated
+    ///
+    /// Topics with dlt, dlq or dead-letter in their name need no option.
+    #[arg(long, value_name = "TOPIC", requires = "source", help_heading = "Checks")]
+    pub dead_letters: Vec<String>,
+    /// The program's time to catch up after the last fault, in virtual time
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s", help_heading = "Checks")]
+    pub within: f64,
+    /// Fail if the program crashes in a run whose faults are all retriable
+    #[arg(long, help_heading = "Checks")]
+    pub fail_on_crash: bool,
+    /// Fail if an acknowledged message is lost, even if Kafka allows the loss, as it does with acks=1
+    #[arg(long, help_heading = "Checks")]
+    pub fail_on_loss: bool,
+    /// Set an environment variable of the program; may be repeated
+    ///
+    /// Reports hide its value unless the program prints it. The saved scenario of a failure keeps it.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable, help_heading = "Program")]
+    pub env: Vec<(String, String)>,
+    /// Number of processes of the program, from 1 to 10
+    ///
+    /// With two or more, partitions move between them. Derive a transactional.id from the variable
+    /// HIGHWATER_INSTANCE.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10), help_heading = "Program")]
+    pub instances: u32,
+    /// Restart the program when this liveness probe fails: a port and a path such as ':8080/health', or a command
+    ///
+    /// As in Kubernetes, the probe checks every 10 s, waits 1 s for the result, and restarts after 3 failures in a row.
+    #[arg(long, value_name = "PROBE", conflicts_with = "live", help_heading = "Program")]
+    pub liveness: Option<String>,
+    /// Do not give a JVM the options that shorten its start
+    #[arg(long, help_heading = "Program")]
+    pub no_jvm_defaults: bool,
+    /// Give up a seed whose programs have used this much processor time (exits with 7 unless a seed fails)
+    ///
+    /// A long run gets this time for every three of its faults.
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "2m", conflicts_with = "live", help_heading = "Program")]
+    pub cpu_limit: f64,
+    /// Inject only these kinds of faults; one of the search starts a search [default: all that apply]
+    #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind(), help_heading = "Faults")]
+    pub faults: Vec<FaultKind>,
+    /// Do not inject these kinds of faults, nor other kinds that can have the same effect
+    #[arg(
+        long,
+        value_name = "KIND,…",
+        value_delimiter = ',',
+        alias = "without",
+        value_parser = fault_kind(),
+        conflicts_with = "faults",
+        hide_possible_values = true,
+        help_heading = "Faults"
+    )]
+    pub skip: Vec<FaultKind>,
+    /// Search, but do not aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
+    ///
+    /// Named faults are not affected. To get past one known bug, prefer an entry in highwater-accepted.json.
+    #[arg(long, value_name = "API[:ERROR],…", value_delimiter = ',', value_parser = Exclusion::parse, conflicts_with = "live", help_heading = "Faults")]
+    pub skip_at: Vec<Exclusion>,
     #[command(flatten)]
     pub dependencies: DependencyArgs,
     #[command(flatten)]
     pub http: HttpArgs,
+    #[command(flatten)]
+    pub schemas: SchemaArgs,
+    #[command(flatten)]
+    pub connection: ConnectionArgs,
+    /// Run on real nodes on this machine, in real time
+    ///
+    /// A failure is not shrunk, and a seed repeats the faults but not their timing.
+    #[arg(long, conflicts_with_all = ["html", "KafkaArgs"], help_heading = "Nodes")]
+    pub live: bool,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
+    /// Search with this range of seeds, inclusive, in place of the gate
+    ///
+    /// A search without it has 1..100, or 1..50 with only named --faults. With --budget it has as many as fit, and with
+    /// --live one for each kind of fault.
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Seeds")]
+    pub seeds: Option<Seeds>,
+    /// Number of parallel runs, of which at most 16 are used [default: the number of cores; with --live, 1]
+    #[arg(long, value_name = "N", help_heading = "Seeds")]
+    pub jobs: Option<usize>,
+    /// Search for this much real time, such as 30s, 10m or 2h
+    ///
+    /// The exit code is 7 if it ends before the last of --seeds, or before each named fault was tried.
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Seeds")]
+    pub budget: Option<f64>,
+    /// Go on after a failure, and show each kind of failure once
+    #[arg(long, help_heading = "Seeds")]
+    pub keep_going: bool,
+    /// Search with every Nth seed: 2/5 is the second of five shards
+    ///
+    /// The lines of --jsonl then have all that --merge needs, including the saved scenarios with the values of --env.
+    #[arg(long, value_name = "I/N", value_parser = parse_shard, help_heading = "Seeds")]
+    pub shard: Option<(u64, u64)>,
+    /// Run nothing; merge the --jsonl files of all shards of this test, and save their scenarios
+    ///
+    /// --html then writes only the overview.
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl"], help_heading = "Seeds")]
+    pub merge: Vec<PathBuf>,
+    /// Write an overview, index.html, and a page of each saved failure to this directory
+    #[arg(long, value_name = "DIR", help_heading = "Reports")]
+    pub html: Option<PathBuf>,
+    /// Write one line of JSON per run to this file, in seed order; `-` is standard output
+    #[arg(long, value_name = "FILE", help_heading = "Reports")]
+    pub jsonl: Option<PathBuf>,
+    /// Print only a JSON document
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"], help_heading = "Reports")]
+    pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
+    #[command(flatten)]
+    pub ci: CiArgs,
 }
 
 impl TestArgs {
@@ -281,7 +289,8 @@ impl Args for LazyTestArgs {
             // The doc comments of the structs would replace the command's description.
             let about = command.get_about().cloned().unwrap_or_default();
             let long_about = command.get_long_about().cloned().unwrap_or_default();
-            TestArgs::augment_args(command).about(about).long_about(long_about).next_help_heading(None)
+            let command = TestArgs::augment_args(command).about(about).long_about(long_about);
+            hide_rare_options(command.next_help_heading(None))
         })
     }
 
