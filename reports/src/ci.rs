@@ -101,7 +101,7 @@ pub fn failure_line(report: &RunReport) -> usize {
         return invariant.line.max(1);
     }
 
-    let failed = report.steps.iter().find(|s| s.held == Some(false));
+    let failed = report.steps.iter().find(|s| s.fails_run());
     let violation = report.violations.iter().find(|v| v.guaranteed).or(report.violations.first());
     let line = match (failed, violation) {
         (Some(step), _) => step.line,
@@ -182,6 +182,7 @@ fn step_case(report: &RunReport, index: usize, step_case: &StepReport) -> Option
     let outcome = match step_case.held {
         Some(true) => Outcome::Passed,
         None => Outcome::Skipped("an earlier step failed".to_owned()),
+        Some(false) if step_case.is_set_aside => Outcome::Skipped("it describes the original run".to_owned()),
         Some(false) => Outcome::Failed(vec![Failure {
             rule: "expectation".to_owned(),
             error: false,
@@ -224,7 +225,7 @@ fn invariant_case(report: &RunReport, invariant: &InvariantReport) -> Case {
     };
 
     // A failed step ends a run, perhaps before the first measurement or the fault that matters.
-    let has_all_steps = report.steps.iter().all(|step| step.held == Some(true));
+    let has_all_steps = report.steps.iter().all(|step| step.held == Some(true) || step.is_set_aside);
     let outcome = match invariant.status() {
         InvariantStatus::Broken if invariant.must_break => Outcome::Passed,
         InvariantStatus::Broken => failed(INVARIANT, "is broken"),

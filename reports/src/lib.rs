@@ -217,6 +217,8 @@ pub struct StepReport {
     pub held: Option<bool>,
     /// True for an optional expectation whose condition did not hold. It is in no JSON.
     pub gave_up: bool,
+    /// True for a step of a what-if that did not hold, and did not have to.
+    pub is_set_aside: bool,
     /// The observed state, or the reason for the failure.
     pub detail: String,
     /// A command's output.
@@ -229,6 +231,12 @@ pub struct StepReport {
     pub note: Option<String>,
     /// The section heading above the step.
     pub section: Option<String>,
+}
+
+impl StepReport {
+    pub fn fails_run(&self) -> bool {
+        self.held == Some(false) && !self.is_set_aside
+    }
 }
 
 /// The output of a command.

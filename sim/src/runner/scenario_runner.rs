@@ -436,7 +436,8 @@ impl ScenarioRunner {
             (Err(RunFailure::Expectation(reason)), _) => {
                 report.detail = reason.to_string();
                 let source = format!("step {}", self.label);
-                let (result, tone) = match self.is_step_set_aside() {
+                report.is_set_aside = self.is_step_set_aside();
+                let (result, tone) = match report.is_set_aside {
                     true => ("set aside", Tone::Step),
                     false => ("did not hold", Tone::Bad),
                 };

@@ -43,6 +43,11 @@ impl ScenarioRunner {
     pub(super) fn may_prevent_violation(&self) -> bool {
         let omits_cause = |it: &Experiment| !it.omitted.is_empty() && !it.original.lacks_violation;
         (self.replay.has_diverged && self.replay.experiment.as_ref().is_some_and(omits_cause))
-            || self.scenario.what_if.as_ref().is_some_and(|aside| aside.violations)
+            || self.scenario.what_if.as_ref().is_some_and(|aside| aside.required_violations)
+    }
+
+    /// Returns true if the list in `finally.violations` only says what the original run has found.
+    pub(super) fn may_add_violation(&self) -> bool {
+        self.scenario.what_if.as_ref().is_some_and(|aside| aside.exact_violations)
     }
 }

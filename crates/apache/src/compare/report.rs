@@ -109,6 +109,7 @@ impl Outcomes {
                 at_seconds,
                 held,
                 gave_up,
+                is_set_aside: _,
                 detail,
                 output,
                 line,

@@ -22,7 +22,9 @@ pub struct SetAside {
     /// The number of leading entries of `finally.expect`.
     pub final_expectations: usize,
     /// Whether the violations that `finally.violations` requires may be missing.
-    pub violations: bool,
+    pub required_violations: bool,
+    /// Whether a list in `finally.violations` tolerates other violations that Kafka allows.
+    pub exact_violations: bool,
     /// The longest wait of each expectation, by its line and its index. It replaces a longer `within`.
     pub waits: BTreeMap<(usize, usize), Duration>,
 }
@@ -31,7 +33,8 @@ impl SetAside {
     pub const ALL: SetAside = SetAside {
         steps: usize::MAX,
         final_expectations: usize::MAX,
-        violations: true,
+        required_violations: true,
+        exact_violations: true,
         waits: BTreeMap::new(),
     };
 }

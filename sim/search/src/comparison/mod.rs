@@ -50,9 +50,8 @@ pub fn side_by_side(
         rows.push(row(&found.title(), &|run| occurrences(found, run)));
     }
 
-    let set_aside = changed.steps.iter().take(scenario.what_if.as_ref().map_or(0, |aside| aside.steps));
-    let mut unmet_steps: Vec<usize> =
-        set_aside.filter(|step| step.held == Some(false)).map(|step| step.index).collect();
+    let set_aside = changed.steps.iter().filter(|step| step.is_set_aside);
+    let mut unmet_steps: Vec<usize> = set_aside.map(|step| step.index).collect();
     unmet_steps.sort_unstable();
     unmet_steps.dedup();
 

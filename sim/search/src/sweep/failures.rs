@@ -67,7 +67,7 @@ impl FailureKind {
             .find(|finding| finding.guaranteed && finding.invariant().is_none())
             .map(|finding| finding.primary(all));
         let broken = all.iter().position(|finding| Some(finding) == primary);
-        let step = report.steps.iter().find(|step| step.held == Some(false));
+        let step = report.steps.iter().find(|step| step.fails_run());
         Some(match (&outcome.failure, &outcome.mismatch) {
             (Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted), _) => {
                 return None;

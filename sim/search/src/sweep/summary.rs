@@ -135,7 +135,7 @@ struct FoundJson<'a> {
 
 /// Describes why a run did not pass.
 pub fn failure_reason(report: &RunReport) -> String {
-    let failed_step = report.steps.iter().find(|s| s.held == Some(false));
+    let failed_step = report.steps.iter().find(|s| s.fails_run());
     match (&report.reason, failed_step, report.violations.iter().find(|v| v.guaranteed)) {
         (Some(reason), _, _) => reason.clone(),
         (None, Some(step), _) => format!("step {} ({}): {}", step.index, step.verb, step.detail),

@@ -8,7 +8,7 @@ mod from_edit;
 
 use std::collections::BTreeMap;
 
-use reports::{RunReport, StepReport};
+use reports::{RunReport, StepReport, Verdict};
 use scenario::text::quote_argument;
 use scenario::{Duration, Expect, Scenario, SetAside, Step, Verb};
 
@@ -38,7 +38,10 @@ impl WhatIf {
         let old = expectations(&original.steps);
         let new = expectations(&changed.steps);
         aside.waits.retain(|place, _| new.contains_key(place) && old.get(place) == new.get(place));
-        aside.violations &= changed.finally.violations == original.finally.violations;
+        if changed.finally.violations != original.finally.violations {
+            aside.required_violations = false;
+            aside.exact_violations = false;
+        }
         if changed.finally.expect != original.finally.expect {
             aside.final_expectations = 0;
         }
@@ -71,7 +74,8 @@ fn met_by(run: &RunReport) -> SetAside {
     SetAside {
         steps: failed_step.unwrap_or(usize::MAX),
         final_expectations: failed_final.unwrap_or(usize::MAX),
-        violations: !run.lacks_violation(),
+        required_violations: !run.lacks_violation(),
+        exact_violations: run.verdict == Verdict::Pass,
         waits: longest_waits(&run.steps[..failed_step.unwrap_or(run.steps.len())]),
     }
 }

@@ -294,6 +294,7 @@ impl ScenarioRunner {
 
         match &self.scenario.finally.violations {
             None => broken_guarantee(&[]),
+            Some(ExpectedViolations::Exactly(listed)) if self.may_add_violation() => broken_guarantee(listed),
             Some(ExpectedViolations::Exactly(allowed)) => {
                 let extra = restricted.filter(|index| !is_listed(allowed, &findings[*index]));
                 describe(self.most_direct(extra.collect()), "is not listed in finally.violations")
