@@ -12,16 +12,20 @@ use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
 use search::audit::{Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results};
 use search::sweep::pool::{self, StopReason};
+use search::sweep::seeds::SeedSet;
 use sim::runner::{self, Outcome, RunOptions};
 
-use super::apache::{self, KafkaArgs};
-use super::ci::CiArgs;
+use super::apache;
+use super::groups::changes::Edits;
+use super::groups::nodes::KafkaArgs;
+use super::groups::reports::ReportArgs;
+use super::groups::seeds::{ManySeeds, Stopping};
+use super::input::{FileKind, Input};
 use super::overview::audit::{Pages, overview};
-use super::sweep::{Seeds, parse_budget, parse_seeds, progress_bar};
+use super::sweep::progress_bar;
 use super::ticker::Ticker;
-use super::verbosity::VerbosityArgs;
-use super::{INTERRUPTED, UNFINISHED, files, film, import, load, out, pages};
-use crate::{Error, ErrorKind};
+use super::{INTERRUPTED, UNFINISHED, files, film, import, out, pages};
+use crate::{Error, ErrorKind, source};
 
 /// The most findings for which `--html` writes a page.
 const MAX_PAGES: usize = 3;
@@ -29,8 +33,13 @@ const DEFAULT_MAX_OUTAGE: &str = "30s";
 /// How often the progress bar is redrawn during a long run.
 const REDRAW_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
+const SET_HELP: &str = "Change a setting of all nodes or topics (min.insync.replicas=2), or the value at a JSON pointer \
+    (/topics/0/partitions=3); may be repeated. An audit uses its own clients, whose settings cannot be changed";
+
 /// Options of `highwater audit`.
 #[derive(Args, Debug)]
+#[command(mut_arg("seeds", |arg| arg.help("The seeds for every fault, such as 1..10 or 5,8 [default: 1..1]")))]
+#[command(mut_arg("overrides", |arg| arg.help(SET_HELP).long_help(None)))]
 pub struct AuditArgs {
     /// A scenario, a folder to search, or the files that `import` takes; only the cluster, its topics and its groups count
     #[arg(required = true, value_name = "PATH")]
@@ -41,14 +50,6 @@ pub struct AuditArgs {
     /// The longest time for which a topic or a group may be down, from 2s to 10m
     #[arg(long, value_name = "TIME", value_parser = parse_max_outage, default_value = DEFAULT_MAX_OUTAGE)]
     pub max_outage: Duration,
-    /// Range of seeds for every fault, inclusive
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..1")]
-    pub seeds: Seeds,
-    /// Change a setting of all nodes (num.partitions=3) or of all declared topics (retention.ms=1000), or the value at
-    /// a JSON pointer into the scenario (/topics/0/partitions=3); may be repeated. As in Kafka, the settings of a topic
-    /// win over those of nodes. An audit uses its own clients, whose settings cannot be changed
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub overrides: Vec<String>,
     /// Leave out a fault whose risk you accept, such as kill-rack-a, or transactions or auto-created-topics if you
     /// use none; may be repeated
     #[arg(long, value_name = "FAULT,…", alias = "without")]
@@ -57,29 +58,30 @@ pub struct AuditArgs {
     #[arg(long)]
     pub strict: bool,
     /// Run only this fault with the first seed, and show the run
-    #[arg(long, value_name = "FAULT", conflicts_with_all = ["strict", "json", "html", "budget", "junit", "sarif", "github"])]
+    #[arg(long, value_name = "FAULT", conflicts_with_all = ["strict", "json", "html", "budget", "fail_fast", "junit", "sarif", "github"])]
     pub replay: Option<String>,
     /// With --replay, print the fault's scenario instead of running it
     #[arg(long, requires = "replay", conflicts_with_all = ["verbose", "quiet", "kafka", "kafka_home"])]
     pub print: bool,
     #[command(flatten)]
-    kafka: KafkaArgs,
-    /// Number of parallel runs [default: the number of cores]
-    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
-    pub jobs: usize,
-    /// Start no new run after this much real time, such as 30s, 10m or 2h
-    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
-    pub budget: Option<f64>,
+    pub edits: Edits,
+    #[command(flatten)]
+    pub seeds: ManySeeds,
+    #[command(flatten)]
+    pub stopping: Stopping,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
+    #[command(flatten)]
+    pub reports: ReportArgs,
     /// Write an overview, index.html, and a page for each of the worst findings to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    #[command(flatten)]
-    ci: CiArgs,
+}
+
+impl AuditArgs {
+    fn seed_set(&self) -> SeedSet {
+        self.seeds.given().unwrap_or_else(|| SeedSet::range(1, 1))
+    }
 }
 
 fn parse_max_outage(text: &str) -> Result<Duration, String> {
@@ -93,20 +95,20 @@ pub fn audit(args: &AuditArgs) -> u8 {
         if let Some(name) = &args.replay {
             return replay(args, &audit, find_fault(&audit, name)?);
         }
-        let own = ScenarioOrigins::new(&input.file);
+        let own = ScenarioOrigins::new(&input.scenario.file);
         run(args, audit, &input.path, &|item: &Item| {
             input.origins.as_ref().map_or_else(|| own.of(item), |origins| origins.of(item))
         })
     });
     result.unwrap_or_else(|message| {
         let errors = [(args.files[0].clone(), Error::new(ErrorKind::Invalid, &message))];
-        args.ci.report_all_invalid(&protected_files(args), &errors, args.json)
+        args.reports.ci.report_all_invalid(&protected_files(args), &errors, args.reports.json)
     })
 }
 
 /// The cluster to audit.
 struct AuditInput {
-    file: ScenarioFile,
+    scenario: Input,
     /// The user's file that defines the cluster.
     path: PathBuf,
     /// The places in the user's files, if they were imported.
@@ -122,13 +124,12 @@ fn protected_files(args: &AuditArgs) -> Vec<&Path> {
             && path.is_file()
             && ::import::Folder::needs(&files::portable_name(path))
     };
-    let reports = args.ci.junit.iter().chain(&args.ci.sarif);
+    let reports = args.reports.ci.junit.iter().chain(&args.reports.ci.sarif);
     args.files.iter().chain(reports.filter(may_be_input)).map(PathBuf::as_path).collect()
 }
 
 fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
-    let writes = [("--junit", args.ci.junit.as_ref()), ("--sarif", args.ci.sarif.as_ref())];
-    files::check(&protected_files(args), &writes)?;
+    files::check(&protected_files(args), &args.reports.ci.files())?;
     if args.kafka.source().is_some() && args.replay.is_none() {
         return Err("error: Apache Kafka runs only a single fault\n  = help: add the --replay of a finding"
             .to_owned());
@@ -136,14 +137,18 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
     args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir))?;
 
     let input = read(args)?;
+    let variant = input.scenario.variant(args.edits.variant.as_deref());
+    let overrides = overrides(&args.edits, &input.scenario, variant)?;
     let probes = Probe::ALL.into_iter().filter(|probe| !skipped_probes(args).contains(probe)).collect();
     let mut audit =
-        Audit::new(&input.file, &args.overrides, probes, args.max_outage).map_err(|error| match error {
-            AuditError::SeveralClusters(_) if input.origins.is_some() => several_quorums(&input),
-            error => error.to_string(),
+        Audit::new(&input.scenario.file, variant, &overrides, probes, args.max_outage).map_err(|error| {
+            match error {
+                AuditError::SeveralClusters(_) if input.origins.is_some() => several_quorums(&input),
+                error => error.to_string(),
+            }
         })?;
-    super::changes::warn_of_overrides(&audit.scenario);
-    super::changes::note_unchecked_invariants("audit", &audit.scenario);
+    super::groups::changes::warn_of_overrides(&audit.scenario);
+    super::groups::changes::note_unchecked_invariants("audit", &audit.scenario);
     // The name of a rack may contain a comma.
     let names = args.skip.iter().flat_map(|list| match find_fault(&audit, list) {
         Ok(_) => vec![list.as_str()],
@@ -156,6 +161,16 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
         return Err("error: --skip leaves no fault to run\n  = help: skip fewer faults".to_owned());
     }
     Ok((audit, input))
+}
+
+/// Returns the overrides of a record, without those for the clients that an audit replaces, and then the user's.
+fn overrides(edits: &Edits, input: &Input, variant: Option<&str>) -> Result<Vec<String>, String> {
+    let mut recorded = input.overrides(&[]);
+    recorded.retain(|change| Audit::client_setting(change).is_none());
+
+    let (_, with_mutants) =
+        source::apply(&input.file, variant, &recorded, &edits.mutants).map_err(|error| error.message)?;
+    Ok([with_mutants, edits.overrides.clone()].concat())
 }
 
 fn several_quorums(input: &AuditInput) -> String {
@@ -178,12 +193,13 @@ fn read(args: &AuditArgs) -> Result<AuditInput, String> {
     let cluster = args.cluster.as_deref();
     let parse = |path: PathBuf, imported: ::import::Imported, cluster_prefix: String| {
         let file = scenario::parse(&path, imported.scenario).map_err(|error| error.to_string())?;
-        Ok(AuditInput { file, path, origins: Some(imported.origins), cluster_prefix })
+        let scenario = Input::of_scenario(&path, file).map_err(|error| error.message)?;
+        Ok(AuditInput { scenario, path, origins: Some(imported.origins), cluster_prefix })
     };
 
     if import::has_folder(&args.files) {
         let found = import::folder::import("audit", &args.files, &[], cluster)?;
-        found.summary.iter().filter(|_| !args.verbosity.quiet).for_each(|line| out::eprintln(line));
+        found.summary.iter().filter(|_| !args.reports.verbosity.quiet).for_each(|line| out::eprintln(line));
         let prefix = cluster.map_or(String::new(), |_| format!("{}:", found.name));
         return parse(PathBuf::from(&found.files[0]), found.imported, prefix);
     }
@@ -191,16 +207,17 @@ fn read(args: &AuditArgs) -> Result<AuditInput, String> {
     let path = args.files[0].clone();
     let is_scenario = args.files.len() == 1
         && path != Path::new("-")
-        && path.extension().map_or(!path.exists(), |extension| extension == "json");
+        && (path.extension().map_or(!path.exists(), |extension| extension == "json")
+            || matches!(FileKind::of_path(&path), FileKind::Scenario | FileKind::Record));
     if !is_scenario {
         return parse(path, import::import_files(&args.files, &[], cluster)?, String::new());
     }
-    let file = load(&path)?;
+    let scenario = Input::plain(&path)?;
     match cluster {
         Some(_) => {
             Err("error: --cluster: a scenario is audited as a whole\n  = help: remove the option".to_owned())
         }
-        None => Ok(AuditInput { file, path, origins: None, cluster_prefix: String::new() }),
+        None => Ok(AuditInput { scenario, path, origins: None, cluster_prefix: String::new() }),
     }
 }
 
@@ -220,12 +237,13 @@ fn command(args: &AuditArgs) -> String {
     let mut words = vec!["highwater audit".to_owned()];
     words.extend(args.files.iter().map(|path| quote_path(path)));
     words.extend(args.cluster.iter().map(|name| format!("--cluster {}", quote_argument(name))));
-    words.extend(args.overrides.iter().map(|set| format!("--set {}", quote_argument(set))));
+    words.extend(args.edits.variant.iter().map(|name| format!("--variant {}", quote_argument(name))));
+    words.extend(args.edits.overrides.iter().map(|set| format!("--set {}", quote_argument(set))));
     words.extend(skipped_probes(args).iter().map(|probe| format!("--skip {}", probe.name())));
     if Some(args.max_outage) != units::duration(DEFAULT_MAX_OUTAGE) {
         words.push(format!("--max-outage {}", args.max_outage));
     }
-    words.join(" ")
+    words.join(" ") + &args.edits.mutant_arguments()
 }
 
 /// Shows one run, and what the audit makes of it.
@@ -236,7 +254,7 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
         return Ok(0);
     }
     file.observed_nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
-    let seed = args.seeds.bounds().0;
+    let seed = args.seed_set().first();
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",
         command(args),
@@ -245,7 +263,12 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
     );
     let (_, measured, outcome) =
         explained_run(audit, fault, &file, &RunOptions { reproduce, ..RunOptions::of_seed(seed) })?;
-    out::styled(&reports::terminal::render_at(args.verbosity.level(), &outcome.report, None, out::width()));
+    out::styled(&reports::terminal::render_at(
+        args.reports.verbosity.level(),
+        &outcome.report,
+        None,
+        out::width(),
+    ));
     let failing = measured.impacts.iter().filter(|(_, impact)| impact.fails());
     let lines: Vec<String> =
         failing.map(|(subject, impact)| format!("Audit: {}\n", headline(subject, impact, fault))).collect();
@@ -281,9 +304,9 @@ fn explained_run(
 
 fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
     let (audit, elapsed) = (Arc::new(audit), runner::stopwatch());
-    let (results, ended) = run_faults(args, &audit, "runs", args.budget)?;
+    let (results, ended) = run_faults(args, &audit, "runs", args.seeds.budget)?;
     let mut diagnosis = Diagnosis::new(&audit, results, origins);
-    let time_left = args.budget.map(|budget| budget - elapsed());
+    let time_left = args.seeds.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
         && let (repaired, StopReason::Done) = run_faults(args, &trial, "runs with remedies", time_left)?
@@ -298,19 +321,19 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
         planned,
         skipped: &args.skip,
     };
-    match args.json {
+    match args.reports.json {
         true => out::json(&format!("{}\n", summary.json())),
-        false => out::plain(&summary.terminal(args.verbosity.level())),
+        false => out::plain(&summary.terminal(args.reports.verbosity.level())),
     }
     if let Some(dir) = &args.html {
         let pages = if ended == StopReason::Interrupted { Pages::new() } else { write_pages(dir, &summary)? };
         let index = overview(&summary, ended, &pages).save(dir)?;
-        if !args.verbosity.quiet {
+        if !args.reports.verbosity.quiet {
             pages.values().for_each(|path| out::eprintln(&format!("page: {}", path.display())));
             out::eprintln(&format!("overview: {}", index.display()));
         }
     }
-    args.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.json)?;
+    args.reports.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.reports.json)?;
     Ok(match diagnosis.verdict() {
         _ if ended == StopReason::Interrupted => INTERRUPTED,
         Verdict::Pass if diagnosis.results.runs < planned || args.strict && summary.is_conditional() => {
@@ -321,8 +344,7 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
 }
 
 fn run_count(args: &AuditArgs, faults: usize) -> u64 {
-    let (first, last) = args.seeds.bounds();
-    (last - first).saturating_add(1).saturating_mul(faults as u64)
+    args.seed_set().count().saturating_mul(faults as u64)
 }
 
 /// Runs all faults of an audit, each with every seed. `unit` is what its progress calls the runs.
@@ -332,9 +354,12 @@ fn run_faults(
     unit: &'static str,
     budget: Option<f64>,
 ) -> Result<(Results, StopReason), String> {
-    let (faults, first_seed, shared) = (audit.faults.len() as u64, args.seeds.bounds().0, audit.clone());
+    let faults = audit.faults.len() as u64;
+    let seeds = args.seed_set();
+    let shared = audit.clone();
     let run_one = move |number: u64| {
-        let (index, seed) = ((number % faults) as usize, first_seed + number / faults);
+        let index = (number % faults) as usize;
+        let seed = seeds.at(number / faults);
         let fault = &shared.faults[index];
         let scenario =
             shared.file(fault).and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
@@ -343,19 +368,21 @@ fn run_faults(
     };
 
     let count = run_count(args, audit.faults.len());
-    let bar = progress_bar(args.json || args.verbosity.quiet, count);
+    let bar = progress_bar(args.reports.json || args.reports.verbosity.quiet, count);
     let style = indicatif::ProgressStyle::with_template("{wide_bar} {pos} of {len} {msg} in {elapsed}");
     bar.set_style(style.expect("the progress template is valid"));
     bar.set_message(unit);
     bar.enable_steady_tick(REDRAW_INTERVAL);
     let describe = move |done, _| format!("{done} of {count} {unit} done");
-    let _ticker = (bar.is_hidden() && !args.verbosity.quiet).then(|| Ticker::start(bar.clone(), describe));
+    let _ticker =
+        (bar.is_hidden() && !args.reports.verbosity.quiet).then(|| Ticker::start(bar.clone(), describe));
 
     let mut results = Results::default();
-    let ended = pool::run(count, run_one, args.jobs, budget, |(fault, seed, run)| {
+    let ended = pool::run(count, run_one, args.seeds.threads(), budget, |(fault, seed, run)| {
         bar.inc(1);
+        let should_stop = args.stopping.fail_fast && run.impacts.values().any(|impact| impact.fails());
         results.add(fault, seed, run);
-        ControlFlow::Continue(())
+        if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     bar.finish_and_clear();
     Ok((results, ended.map_err(|error| error.to_string())?))

@@ -1,4 +1,4 @@
-//! Output of `highwater run` and `highwater sweep` for CI systems.
+//! Output for CI systems.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -45,6 +45,11 @@ impl CiArgs {
         self.junit.is_some() || self.sarif.is_some() || self.github
     }
 
+    /// Returns the files to be written, each with its option, as [`files::check`] takes them.
+    pub fn files(&self) -> [(&'static str, Option<&PathBuf>); 2] {
+        [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())]
+    }
+
     /// Reports why nothing was run, on standard error and in the CI output. Returns the exit code.
     pub fn report_error(&self, scenario: &Path, message: &str, json_on_stdout: bool) -> u8 {
         self.report_invalid(scenario, &Error::new(ErrorKind::Invalid, message), json_on_stdout)
@@ -66,8 +71,7 @@ impl CiArgs {
         let code = super::usage_error(&messages.join("\n\n"));
 
         // Never overwrite a scenario file, even if it is invalid.
-        let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
-        if self.any() && files::check(inputs, &writes).is_ok() {
+        if self.any() && files::check(inputs, &self.files()).is_ok() {
             let suites: Vec<Suite> = errors.iter().map(|(path, error)| invalid_suite(path, error)).collect();
             // If this fails too, the original error is the one to fix.
             let _ = self.write(&suites, json_on_stdout);

@@ -9,71 +9,110 @@ use ::apache::compare::{
 };
 use ::apache::release::Source;
 use clap::{ArgGroup, Args};
-use scenario::{Checker, Scenario, ScenarioFile};
+use reports::Verdict;
+use reports::ci::{Case, Failure, Outcome, Suite};
+use reports::terminal::Verbosity;
+use scenario::text::quote_path;
+use scenario::{Checker, Implementation, Scenario, ScenarioFile};
 use search::sweep::pool;
 use sim::runner::RunOptions;
 use sim::runner::handle::Handle;
 
-use super::changes::{SET_HELP, warn_of_overrides};
+use super::groups::changes::{Edits, warn_of_overrides};
+use super::groups::nodes::{self, HEADING as NODES};
+use super::groups::reports::ReportArgs;
+use super::groups::seeds::OneSeed;
+use super::input::Input;
 use super::programs::Permission;
-use super::{INTERRUPTED, apache, files, json, load, out, wait};
+use super::{INTERRUPTED, apache, files, json, out, wait};
 
 /// The exit code if anything differs.
 const DIFFERS: u8 = 1;
 
-/// The most lines of one timeline in the text. The JSON has all.
+/// The most lines of one timeline in the text. The JSON and `--verbose` have all.
 const TIMELINE_LINES: usize = 10;
 
 /// Options of `highwater compare`.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("releases").required(true).multiple(true))]
+#[command(mut_arg("seed", |arg| arg.help("The seed of Kafka's runs, and the first of Highwater's [default: that of a stored run, or 1]")))]
 pub struct CompareArgs {
-    /// A scenario file or the name of a built-in scenario
+    /// A scenario file, a built-in name, a record, or a saved session or failure
     scenario: PathBuf,
-    /// Compare with the Apache Kafka that is installed in DIR; may be repeated
-    #[arg(long, value_name = "DIR", group = "releases")]
-    kafka_home: Vec<PathBuf>,
-    /// Compare with this version of Apache Kafka, which Maven fetches once; may be repeated
-    #[arg(long, value_name = "VERSION", group = "releases")]
-    kafka: Vec<String>,
-    /// On Kafka's side, run the producers and consumers with that release's Java client (needs a JDK)
-    #[arg(long)]
-    java_client: bool,
-    /// The seed of Kafka's runs, and the first of Highwater's
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// The most seeds of Highwater's core in which to look for Kafka's outcome
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
-    core_seeds: u64,
-    /// Compare this variant of the scenario
-    #[arg(long)]
-    variant: Option<String>,
-    #[arg(long = "set", value_name = "KEY=VALUE", help = SET_HELP)]
-    overrides: Vec<String>,
-    #[command(flatten)]
-    programs: Permission,
     /// Write the scenario as it was compared, with fixed replicas, waits and faults, for `highwater run`
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
-    /// The number of runs at once [default: one for each core]
+    #[command(flatten)]
+    edits: Edits,
+    #[command(flatten)]
+    programs: Permission,
+    #[command(flatten)]
+    seed: OneSeed,
+    /// The most seeds of Highwater's core in which to look for Kafka's outcome
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    core_seeds: u64,
+    /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     jobs: usize,
-    /// Print only a JSON document
-    #[arg(long)]
-    json: bool,
+    /// Compare with the Apache Kafka that is installed in DIR; may be repeated
+    #[arg(long, value_name = "DIR", group = "releases", help_heading = NODES)]
+    kafka_home: Vec<PathBuf>,
+    /// Compare with this version of Apache Kafka, which Maven fetches once; may be repeated
+    #[arg(long, value_name = "VERSION", group = "releases", help_heading = NODES)]
+    kafka: Vec<String>,
+    /// On Kafka's side, run the producers and consumers with that release's Java client (needs a JDK)
+    #[arg(long, help_heading = NODES)]
+    java_client: bool,
+    /// Put this jar before those of each release, for a plugin or a patched class; may be repeated
+    #[arg(long, value_name = "FILE", help_heading = NODES)]
+    kafka_jar: Vec<PathBuf>,
+    #[command(flatten)]
+    reports: ReportArgs,
 }
 
-pub fn compare(args: &CompareArgs) -> Result<u8, String> {
-    let file = args.programs.grant(load(&args.scenario)?);
-    files::check(&[args.scenario.as_path()], &[("--save", args.save.as_ref())])?;
-    let original = super::apply(&file, args.variant.as_deref(), &args.overrides)?;
+impl CompareArgs {
+    fn sources(&self) -> Vec<Source> {
+        let homes = self.kafka_home.iter().cloned().map(Source::Home);
+        homes.chain(self.kafka.iter().cloned().map(Source::Maven)).collect()
+    }
+
+    /// Returns the command that repeats the comparison.
+    fn command(&self, scenario: &Scenario, seed: u64) -> String {
+        let mut line = format!(
+            "highwater compare {} --seed {seed} --core-seeds {}",
+            quote_path(&self.scenario),
+            self.core_seeds
+        );
+        line += &self.edits.arguments(scenario);
+        line += scenario.allow_flag();
+        line.extend(self.sources().iter().map(nodes::argument));
+        line.extend(self.kafka_jar.iter().map(|jar| format!(" --kafka-jar {}", quote_path(jar))));
+        line.extend(self.java_client.then_some(" --java-client"));
+        line
+    }
+}
+
+pub fn compare(args: &CompareArgs) -> u8 {
+    run(args).unwrap_or_else(|error| args.reports.ci.report_error(&args.scenario, &error, args.reports.json))
+}
+
+fn run(args: &CompareArgs) -> Result<u8, String> {
+    let elapsed = sim::runner::stopwatch();
+    let input =
+        Input::load(&args.scenario, Implementation::Core, args.programs).map_err(|error| error.message)?;
+    let [junit, sarif] = args.reports.ci.files();
+    files::check(&[args.scenario.as_path()], &[("--save", args.save.as_ref()), junit, sarif])?;
+
+    let file = &input.file;
+    let seed = args.seed.given.or(input.seed()).unwrap_or(1);
+    let (original, overrides) = args.edits.apply_to(&input)?;
     warn_of_overrides(&original);
-    check(&original, &file)?;
+    check(&original, file)?;
 
     let handle = Arc::new(Handle::default());
-    let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(args.seed) };
-    let fix = || compare::fix(&file, args.variant.as_deref(), &args.overrides, &first_run);
-    let fixed = wait::for_run(&handle, args.json, fix).map_err(|error| error.to_string())?;
+    let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) };
+    let fix = || compare::fix(file, original.variant.as_deref(), &overrides, &first_run);
+    let fixed = wait::for_run(&handle, args.reports.json, fix).map_err(|error| error.to_string())?;
     let on_core = fixed.variant(None).map_err(|error| error.to_string())?;
     if args.java_client {
         compare::check_java_client(&on_core)
@@ -84,11 +123,9 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
             .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
     }
 
-    let homes = args.kafka_home.iter().cloned().map(Source::Home);
-    let sources: Vec<Source> = homes.chain(args.kafka.iter().cloned().map(Source::Maven)).collect();
     let mut releases = Vec::new();
-    for source in &sources {
-        let loaded = apache::load(source, &[]).and_then(|release| {
+    for source in &args.sources() {
+        let loaded = apache::load(source, &args.kafka_jar).and_then(|release| {
             let java = args.java_client.then(|| apache::java_client(&release)).transpose()?;
             Ok((release.nodes(), java))
         });
@@ -97,7 +134,7 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
             Err((INTERRUPTED, _)) => return Ok(INTERRUPTED),
             Err((_, error)) => return Err(error),
         };
-        check(&Scenario { observed_nodes: Some(nodes.clone()), ..original.clone() }, &file)?;
+        check(&Scenario { observed_nodes: Some(nodes.clone()), ..original.clone() }, file)?;
         let on_release = Scenario { observed_nodes: Some(nodes), ..on_core.clone() };
         check(&on_release, &fixed)
             .map_err(|error| format!("{error}\n  = note: these lines are those of the file of --save"))?;
@@ -108,20 +145,18 @@ pub fn compare(args: &CompareArgs) -> Result<u8, String> {
     }
 
     let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;
-    let options = Options {
-        seed: args.seed,
-        seed_of_releases: args.seed,
-        max_seeds: args.core_seeds,
-        handle: handle.clone(),
-    };
-    let result = wait::for_run(&handle, args.json, || {
+    let options =
+        Options { seed, seed_of_releases: seed, max_seeds: args.core_seeds, handle: handle.clone() };
+    let result = wait::for_run(&handle, args.reports.json, || {
         threads.install(|| compare::compare(&on_core, &releases, &options))
     });
     let Some(comparison) = result.map_err(|error| format!("error: {error}"))? else { return Ok(INTERRUPTED) };
-    match args.json {
+    match args.reports.json {
         true => out::json(&json::to_line(&comparison)),
-        false => out::plain(&render(&comparison)),
+        false => out::plain(&render(&comparison, args.reports.verbosity.level())),
     }
+    let suite = suite(&comparison, file, &args.command(&original, seed), elapsed());
+    args.reports.ci.write(&[suite], args.reports.json)?;
     Ok(if comparison.differences.is_empty() { 0 } else { DIFFERS })
 }
 
@@ -137,7 +172,40 @@ fn check(scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
     })
 }
 
-fn render(comparison: &Comparison) -> String {
+/// Returns a case for each release, with a failure for each outcome that differs.
+fn suite(comparison: &Comparison, file: &ScenarioFile, reproduce: &str, seconds: f64) -> Suite {
+    let case = |(index, release): (usize, &ReleaseRun)| {
+        let name = format!("Kafka {}", release.version);
+        let differences =
+            comparison.differences.iter().filter(|difference| difference.releases[index].differs);
+        let failures = Vec::from_iter(differences.map(|difference| Failure {
+            rule: Verdict::Expectation.name().to_owned(),
+            error: false,
+            file: None,
+            line: 1,
+            message: format!("{name} differs: {}", difference.subject),
+            detail: format!("Highwater: {}\n{name}: {}", difference.core, difference.releases[index].value),
+            reproduce: reproduce.to_owned(),
+        }));
+        let outcome = if failures.is_empty() { Outcome::Passed } else { Outcome::Failed(failures) };
+        Case { name, seconds: 0.0, line: 1, outcome }
+    };
+    Suite {
+        name: comparison.scenario.clone(),
+        file: file.path.display().to_string(),
+        seconds,
+        summary: Some(results(comparison).trim_end().to_owned()),
+        cases: comparison.releases.iter().enumerate().map(case).collect(),
+    }
+}
+
+fn render(comparison: &Comparison, verbosity: Verbosity) -> String {
+    let max_lines = match verbosity {
+        Verbosity::Quiet => return results(comparison),
+        Verbosity::Normal => TIMELINE_LINES,
+        Verbosity::Verbose => usize::MAX,
+    };
+
     let Comparison { scenario, seed, core, releases, differences, .. } = comparison;
     let name = |version: &str| format!("Kafka {version}");
     let width =
@@ -163,12 +231,14 @@ fn render(comparison: &Comparison) -> String {
         }
     }
     for release in releases {
-        text.extend(release.timelines.iter().map(|found| timelines(&name(&release.version), found)));
+        text.extend(
+            release.timelines.iter().map(|found| timelines(&name(&release.version), found, max_lines)),
+        );
     }
     [text, limits(comparison), results(comparison)].join("\n")
 }
 
-fn timelines(release_name: &str, divergence: &Divergence) -> String {
+fn timelines(release_name: &str, divergence: &Divergence, max_lines: usize) -> String {
     let Divergence { core_seed, from_seconds, after, core, release } = divergence;
     let mut text = match from_seconds {
         Some(seconds) => format!("\nThe timelines diverge at {seconds:.1} s"),
@@ -182,15 +252,14 @@ fn timelines(release_name: &str, divergence: &Divergence) -> String {
     let core_name = format!("Highwater, seed {core_seed} (the most similar)");
     for (name, lines) in [(core_name.as_str(), core), (release_name, release)] {
         let _ = writeln!(text, "  {name}");
-        for TimelineLine { at_seconds, actor, text: event, differs, .. } in lines.iter().take(TIMELINE_LINES)
-        {
+        for TimelineLine { at_seconds, actor, text: event, differs, .. } in lines.iter().take(max_lines) {
             let mark = if *differs { '!' } else { ' ' };
             let _ = writeln!(text, "{mark} {at_seconds:7.1}  {actor}: {event}");
         }
         if lines.is_empty() {
             text += "           nothing more\n";
-        } else if lines.len() > TIMELINE_LINES {
-            let _ = writeln!(text, "           and {} more lines", lines.len() - TIMELINE_LINES);
+        } else if lines.len() > max_lines {
+            let _ = writeln!(text, "           and {} more lines", lines.len() - max_lines);
         }
     }
     text

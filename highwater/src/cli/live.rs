@@ -55,8 +55,8 @@ pub fn run(
         ..Default::default()
     };
     warn_of_taken_ports(&options, scenario);
-    let outcome =
-        wait::for_run(handle, args.json, || live::run(scenario, &options)).map_err(|e| e.to_string())?;
+    let outcome = wait::for_run(handle, args.reports.json, || live::run(scenario, &options))
+        .map_err(|e| e.to_string())?;
     for (path, text) in [(&args.edn, outcome.edn), (&args.output, outcome.output)] {
         if let (Some(path), Some(text)) = (path, text) {
             super::write::log(path, &text)

@@ -11,21 +11,32 @@ use search::matrix::{Cell, measure, show};
 use search::sweep::plan::{self, Plan};
 use search::sweep::pool::{self, StopReason};
 
-use super::sweep::{Seeds, parse_budget, parse_seeds};
-use super::{INTERRUPTED, UNFINISHED, apply, load, out};
+use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
+use super::groups::nodes::KafkaArgs;
+use super::groups::reports::HEADING as REPORTS;
+use super::groups::seeds::ManySeeds;
+use super::programs::Permission;
+use super::{INTERRUPTED, UNFINISHED, apache, out};
+
+/// The settings that the matrix varies, each with the option for its values.
+const AXES: [(&str, &str); 5] = [
+    ("acks", "--acks"),
+    ("min.insync.replicas", "--min-isr"),
+    ("replication_factor", "--replicas"),
+    ("unclean.leader.election.enable", "--unclean"),
+    ("flush.messages", "--flush"),
+];
 
 /// Help for a scenario that lacks the keys that the settings override.
 const MISSING_KEYS_HELP: &str = "\n  = help: its first topic needs \"replication_factor\"; start from this example: highwater scenarios durability > my-own.json";
 
 /// Options of `highwater matrix`.
 #[derive(Args, Debug)]
+#[command(mut_arg("budget", |arg| arg.help("Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)")))]
 pub struct MatrixArgs {
     /// The scenario to run; exactly one producer must write to its first topic
     #[arg(default_value = "durability")]
     pub scenario: PathBuf,
-    /// Range of seeds for every combination, inclusive
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..100")]
-    pub seeds: Seeds,
     /// Values of acks
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["1", "all"])]
     pub acks: Vec<AcksValue>,
@@ -41,17 +52,17 @@ pub struct MatrixArgs {
     /// Whether each message is flushed to disk before it is acknowledged (flush.messages=1)
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["no", "yes"])]
     pub flush: Vec<YesNo>,
-    /// Number of parallel runs [default: the number of cores]
-    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
-    pub jobs: usize,
-    /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
-    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
-    pub budget: Option<f64>,
+    #[command(flatten)]
+    pub edits: Edits,
+    #[command(flatten)]
+    pub seeds: ManySeeds,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
     /// Print only a JSON document
-    #[arg(long, conflicts_with = "markdown")]
+    #[arg(long, conflicts_with = "markdown", help_heading = REPORTS)]
     pub json: bool,
     /// Print a Markdown table
-    #[arg(long)]
+    #[arg(long, help_heading = REPORTS)]
     pub markdown: bool,
 }
 
@@ -84,13 +95,18 @@ pub fn matrix(args: &MatrixArgs) -> Result<u8, String> {
 
 /// Returns the runs, the cells that they belong to, and the name of the producer.
 fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
-    let file = load(&args.scenario)?;
-    super::programs::refuse("matrix", &file)?;
-    let producer = producer(&file)?;
-    super::changes::note_unchecked_invariants(
-        "matrix",
-        &file.variant(None).map_err(|error| error.to_string())?,
-    );
+    let input = args
+        .kafka
+        .load_input(&args.scenario, Permission::default(), &args.edits.overrides)
+        .map_err(|error| error.message)?;
+    let file = &input.file;
+    super::programs::refuse("matrix", file)?;
+    let (edited, _) = args.edits.apply_to(&input)?;
+    apache::check(&edited, file).map_err(|error| error.message)?;
+    let producer = producer(&edited, file)?;
+    warn_of_overrides(&edited);
+    note_unchecked_invariants("matrix", &edited);
+
     let to_bools = |values: &[YesNo]| values.iter().map(|value| *value == YesNo::Yes).collect();
     let acks = |value: &AcksValue| if *value == AcksValue::One { Acks::One } else { Acks::All };
     let axes = Axes {
@@ -100,15 +116,23 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
         unclean: to_bools(&args.unclean),
         flush: to_bools(&args.flush),
     };
-    let (mut cases, mut cells) = (Vec::new(), Vec::new());
+
+    let variants = [args.edits.variant.clone()];
+    let arguments = args.edits.mutant_arguments() + &args.kafka.arguments();
+    let mut cases = Vec::new();
+    let mut cells = Vec::new();
     for settings in axes.cells() {
-        let overrides = settings.overrides(&producer);
+        let of_cell = settings.overrides(&producer);
+        check_not_varied(&args.edits.overrides, &of_cell)?;
+        let edits =
+            Edits { overrides: [args.edits.overrides.clone(), of_cell].concat(), ..args.edits.clone() };
+
         // An invariant without a measurement would fail its run, and so take that run out of the figures.
-        let apply = |variant: Option<&str>, set: &[String]| {
-            apply(&file, variant, set).map(|scenario| Scenario { invariants: Vec::new(), ..scenario })
+        let apply = |_: Option<&str>, _: &[String]| {
+            edits.apply_to(&input).map(|(scenario, _)| Scenario { invariants: Vec::new(), ..scenario })
         };
         cases.extend(
-            plan::cases(&[None], &overrides, &[], "", apply)
+            plan::cases(&variants, &edits.overrides, &[], &arguments, apply)
                 .map_err(|error| format!("{error}{MISSING_KEYS_HELP}"))?,
         );
         cells.push(Cell::new(settings));
@@ -120,7 +144,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let scenario = args.scenario.display().to_string();
     let plan = Plan {
         scenario,
-        seeds: args.seeds.bounds(),
+        seeds: args.seeds.or_default(),
         cases,
         shard: (1, 1),
         fingerprint: file.fingerprint(&[]),
@@ -129,9 +153,23 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     Ok((plan, cells, producer))
 }
 
+/// Refuses a `--set` that the overrides of a cell would replace.
+fn check_not_varied(given: &[String], of_cell: &[String]) -> Result<(), String> {
+    for (key, _) in given.iter().filter_map(|change| change.split_once('=')) {
+        let key = key.trim();
+        let is_pointer_of_cell = of_cell.iter().any(|change| change.starts_with(&format!("{key}=")));
+        let axis = AXES.iter().find(|(name, _)| key == *name || is_pointer_of_cell && key.ends_with(name));
+        if let Some((_, option)) = axis {
+            return Err(format!(
+                "error: --set {key}: the matrix varies this setting\n  = help: choose its values with {option}"
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Returns the name of the only producer that writes to the first topic.
-fn producer(file: &ScenarioFile) -> Result<String, String> {
-    let scenario = file.variant(None).map_err(|e| e.to_string())?;
+fn producer(scenario: &Scenario, file: &ScenarioFile) -> Result<String, String> {
     let first = scenario.topics.first().map(|topic| topic.name.as_str());
     let writes = |kind: &ClientKind| matches!(kind, ClientKind::Producer { topic, .. } if Some(topic.as_str()) == first);
     let mut all = scenario.clients.iter().filter(|client| writes(&client.kind));
@@ -151,14 +189,15 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
         let (seed, case) = work.seed_and_case(number);
         measure::measure(&work.cases[case].scenario, &producer, seed).map(|run| (case, seed, run))
     };
-    let ended = pool::run(plan.len(), run_one, args.jobs, args.budget, |(case, seed, run)| {
-        cells[case].add(seed, run);
-        if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })
-    .map_err(|error| error.to_string())?;
+    let ended =
+        pool::run(plan.len(), run_one, args.seeds.threads(), args.seeds.budget, |(case, seed, run)| {
+            cells[case].add(seed, run);
+            if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })
+        .map_err(|error| error.to_string())?;
     let replay = |case: usize, seed: u64| plan.reproduce(seed, case);
     if args.json {
-        out::json(&format!("{}\n", show::json(&plan.scenario, plan.seeds, &cells, replay)));
+        out::json(&format!("{}\n", show::json(&plan.scenario, &plan.seeds, &cells, replay)));
     } else if args.markdown {
         out::plain(&show::markdown(&cells));
     } else {

@@ -8,7 +8,6 @@ mod answer;
 mod apache;
 mod audit;
 mod broker;
-mod changes;
 mod check;
 mod ci;
 mod compare;
@@ -17,6 +16,7 @@ mod explore;
 mod files;
 mod film;
 mod grade;
+mod groups;
 mod guesses;
 mod help;
 mod import;
@@ -51,7 +51,6 @@ mod test;
 mod ticker;
 mod ui;
 mod up;
-mod verbosity;
 mod wait;
 mod what_if;
 
@@ -224,6 +223,7 @@ fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
     let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
     let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
     guess
+        .or_else(|| groups::absent::explain(error, arguments))
         .or_else(|| guesses::misplaced_file(error, arguments))
         .unwrap_or_else(|| error.render().ansi().to_string())
 }
@@ -276,9 +276,9 @@ fn run_command(command: Option<Command>) -> Result<u8, String> {
         }
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Audit(args)) => audit::audit(&args),
-        Some(Command::Compare(args)) => compare::compare(&args)?,
+        Some(Command::Compare(args)) => compare::compare(&args),
         Some(Command::Matrix(args)) => matrix::matrix(&args)?,
-        Some(Command::Explore(args)) => explore::explore(&args)?,
+        Some(Command::Explore(args)) => explore::explore(&args),
         Some(Command::Check(args)) => check::check(&args)?,
         Some(Command::Shrink(args)) => shrink::shrink(&args)?,
         Some(Command::Up(args)) => up::up(&args),

@@ -4,12 +4,22 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::{files, film, load, out};
+use super::groups::changes::{Changes, warn_of_overrides};
+use super::groups::nodes::KafkaArgs;
+use super::groups::seeds::OneSeed;
+use super::input::Input;
+use super::{apache, files, film, out};
 use reports::Verdict;
-use scenario::ScenarioFile;
-use scenario::text::{quote_argument, quote_path};
+use scenario::text::quote_path;
 use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
+
+/// The seed of a page's runs, which is also the page's own default.
+const DEFAULT_SEED: u64 = 7;
+pub(super) const SEED_HELP: &str =
+    "The seed [default: that of a record, session or saved failure, or else 7]";
+
+pub(super) const NO_SCENARIO: &str = "error: these options change a scenario, but none is given\n  = help: add a file or a name, such as kill-broker-1";
 
 /// The labs that are included by default.
 const LABS: [&str; 8] = [
@@ -26,15 +36,12 @@ const LABS: [&str; 8] = [
 /// Options of `highwater page`.
 #[derive(Args, Debug)]
 pub struct PageArgs {
-    /// Scenario files, names of built-in scenarios, or films that `run --film` wrote [default: all labs, or
+    /// Scenario files, built-in names, records, or films that `run --film` wrote [default: all labs, or
     /// eight without the simulator]
     pub scenarios: Vec<PathBuf>,
     /// The file to write
-    #[arg(long, value_name = "FILE", default_value = "highwater.html")]
+    #[arg(long, visible_alias = "html", value_name = "FILE", default_value = "highwater.html")]
     pub out: PathBuf,
-    /// The seed of all runs
-    #[arg(long, default_value_t = 7)]
-    pub seed: u64,
     /// The WebAssembly simulator built by page/build-wasm [default: the embedded one, if any]
     #[arg(long, value_name = "FILE")]
     pub simulator: Option<PathBuf>,
@@ -42,7 +49,19 @@ pub struct PageArgs {
     #[arg(long, conflicts_with = "simulator")]
     pub films_only: bool,
     #[command(flatten)]
-    pub programs: super::programs::Permission,
+    pub runs: PageRuns,
+}
+
+/// The options that say how the scenarios of a page are run.
+#[derive(Args, Debug, Default)]
+#[command(mut_arg("seed", |arg| arg.help(SEED_HELP)))]
+pub struct PageRuns {
+    #[command(flatten)]
+    pub changes: Changes,
+    #[command(flatten)]
+    pub seed: OneSeed,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
 }
 
 /// Runs the scenarios and writes the page.
@@ -60,6 +79,12 @@ pub fn page(args: &PageArgs) -> Result<u8, String> {
 }
 
 fn build_page(args: &PageArgs) -> Result<String, String> {
+    let PageRuns { changes, kafka, .. } = &args.runs;
+    let has_changes = !changes.edits.is_empty() || changes.fail_on_loss || kafka.source().is_some();
+    if has_changes && args.scenarios.is_empty() {
+        return Err(NO_SCENARIO.to_owned());
+    }
+
     let labs = LABS.map(PathBuf::from);
     let scenarios = if args.scenarios.is_empty() { &labs[..] } else { &args.scenarios };
     let reads = scenarios.iter().chain(&args.simulator).map(PathBuf::as_path).collect::<Vec<_>>();
@@ -72,9 +97,20 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
     let mut films = Vec::new();
     for path in scenarios {
         match read_film(path) {
+            Some(Ok(_)) if has_changes => {
+                let help = "give its scenario instead, or leave out the options that change a run";
+                return Err(format!(
+                    "error: {} is a film, which is not run again\n  = help: {help}",
+                    path.display()
+                ));
+            }
             Some(film) => films.push(film?),
             None => {
-                let recordings = record_films(path, &args.programs.grant(load(path)?), args.seed)?;
+                let input = kafka
+                    .load_input(path, changes.programs, &changes.edits.overrides)
+                    .map_err(|error| error.message)?;
+                let recordings = record_films(&input, &args.runs)?;
+                print_failures(&recordings);
                 films.extend(recordings.into_iter().map(|recording| recording.film));
             }
         }
@@ -114,29 +150,44 @@ pub(super) struct Recording {
     pub reproduce: String,
 }
 
-/// Returns the film of a scenario. That of a lesson is followed by the film of each answer.
-pub(super) fn record_films(path: &Path, file: &ScenarioFile, seed: u64) -> Result<Vec<Recording>, String> {
-    let variants = std::iter::once(None).chain(file.answers().map(Some));
-    variants.map(|variant| record_film(path, file, variant, seed)).collect()
+/// Prints the verdict and the command of each run that has failed.
+pub(super) fn print_failures(recordings: &[Recording]) {
+    for failed in recordings.iter().filter(|recording| recording.verdict != Verdict::Pass) {
+        out::plain(&format!("{}  {}\n", failed.verdict.label(), failed.reproduce));
+    }
+}
+
+/// Returns the film of a scenario. That of a lesson is followed by the film of each answer, unless a variant is chosen.
+pub(super) fn record_films(input: &Input, runs: &PageRuns) -> Result<Vec<Recording>, String> {
+    let mut recordings = vec![record_film(input, &runs.changes, runs)?];
+    if input.variant(runs.changes.edits.variant.as_deref()).is_none() {
+        for answer in input.file.answers() {
+            let mut changes = runs.changes.clone();
+            changes.edits.variant = Some(answer.to_owned());
+            recordings.push(record_film(input, &changes, runs)?);
+        }
+    }
+    Ok(recordings)
 }
 
 /// Runs a scenario and returns its film, including explanations of any violations.
-fn record_film(
-    path: &Path,
-    file: &ScenarioFile,
-    variant: Option<&str>,
-    seed: u64,
-) -> Result<Recording, String> {
-    let scenario = file.variant(variant).map_err(|error| error.to_string())?;
-    let variant = variant.map_or(String::new(), |name| format!(" --variant {}", quote_argument(name)));
-    let reproduce =
-        format!("highwater run {} --seed {seed}{variant}{}", quote_path(path), scenario.allow_flag());
+fn record_film(input: &Input, changes: &Changes, runs: &PageRuns) -> Result<Recording, String> {
+    let Input { argument: path, file, .. } = input;
+    let (scenario, overrides) = changes.apply_to(input)?;
+    apache::check(&scenario, file).map_err(|error| error.message)?;
+    if !changes.edits.overrides.is_empty() {
+        warn_of_overrides(&scenario);
+    }
+
+    let seed = runs.seed.given.or(input.seed()).unwrap_or(DEFAULT_SEED);
+    let arguments = changes.arguments(&scenario) + &runs.kafka.arguments();
+    let reproduce = format!("highwater run {} --seed {seed}{arguments}", quote_path(path));
 
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
 
-    let film = film::text(&scenario, &file.text, &[], &outcome)?;
+    let film = film::text(&scenario, &file.text, &overrides, &outcome)?;
     Ok(Recording { film, verdict: outcome.report.verdict, reproduce: options.reproduce })
 }

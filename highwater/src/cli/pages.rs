@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 
 use reports::ci::{Outcome, Suite};
 use reports::{Proof, RunReport, outage};
-use scenario::ScenarioFile;
 use search::sweep::plan::Plan;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
 use sim::runner::{self, Mismatch, RunError, RunOptions};
 use wire::sorted::SortedSet;
 
-use super::changes::Changes;
 use super::film;
+use super::groups::changes::Changes;
+use super::input::Input;
 pub use crate::film::render_page;
 
 /// A failed run and its page.
@@ -41,7 +41,7 @@ pub fn prepare(dir: &Path) -> Result<(), String> {
 pub fn write(
     dir: &Path,
     limit: usize,
-    (files, changes): (&[ScenarioFile], &Changes),
+    (inputs, changes): (&[Input], &Changes),
     plan: &Plan,
     totals: &SweepTotals,
 ) -> Result<Vec<Page>, String> {
@@ -49,9 +49,9 @@ pub fn write(
     let page = |(seed, index): (u64, usize)| {
         let name = name(plan, seed, index, &mut names);
         let case = &plan.cases[index];
-        let scenario_file = &files[case.member.as_ref().map_or(0, |member| member.index)];
-        let set = [changes.overrides.as_slice(), &case.cell].concat();
-        let applied = changes.apply(scenario_file, case.variant.as_deref(), &set);
+        let input = &inputs[case.member.as_ref().map_or(0, |member| member.index)];
+        let set = input.overrides(&[changes.edits.overrides.as_slice(), &case.cell].concat());
+        let applied = changes.apply(&input.file, case.variant.as_deref(), &set);
         let (scenario, set) = applied.map_err(|error| error.to_string())?;
         let reproduce = plan.reproduce(seed, index);
         let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
@@ -65,10 +65,7 @@ pub fn write(
                     .map_err(run_error)?;
                 cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
                 let path = super::files::portable_path(dir.join(name));
-                film::save(
-                    &path,
-                    render_page(&scenario, &scenario_file.text, &set, &mut outcome)?.as_bytes(),
-                )?;
+                film::save(&path, render_page(&scenario, &input.file.text, &set, &mut outcome)?.as_bytes())?;
                 Ok(path)
             }
         };

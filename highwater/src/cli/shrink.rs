@@ -11,12 +11,12 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::RunReport;
 use serde_json::Value;
 
-use super::apache::{self, KafkaArgs};
-use super::changes::{Changes, warn_of_overrides};
-use super::file_kind::FileKind;
-use super::record::Record;
-use super::sweep::parse_budget;
-use super::{INTERRUPTED, files, json, load_file, out, programs, replay};
+use super::apache;
+use super::groups::changes::{Changes, warn_of_overrides};
+use super::groups::nodes::KafkaArgs;
+use super::groups::reports::HEADING as REPORTS;
+use super::groups::seeds::{OneSeed, parse_budget};
+use super::{INTERRUPTED, files, json, out, programs, replay};
 use scenario::program::ProgramHost;
 use scenario::text::quote_path;
 use search::shrink::{FailedRun, Goal, Limits, Progress, Shrunk, ShrunkFile, Target};
@@ -32,19 +32,10 @@ pub const KAFKA_BUDGET: [(&str, ArgPredicate, &str); 2] =
 
 /// Options of `highwater shrink`.
 #[derive(Args, Debug)]
+#[command(mut_arg("seed", |arg| arg.help("The seed [default: that of a record, session or saved failure]")))]
 pub struct ShrinkArgs {
-    /// A record written by `highwater run --record`, or a scenario together with --seed
+    /// A record, a saved session or failure, or a scenario together with --seed
     pub what: PathBuf,
-    /// The seed, if a scenario is given
-    #[arg(long)]
-    pub seed: Option<u64>,
-    /// Use this variant of the scenario
-    #[arg(long)]
-    pub variant: Option<String>,
-    #[command(flatten)]
-    pub changes: Changes,
-    #[command(flatten)]
-    pub kafka: KafkaArgs,
     /// The checker or the invariant whose violation to preserve [default: the one that decided the verdict]
     #[arg(long, value_name = "NAME")]
     pub violation: Option<String>,
@@ -58,8 +49,14 @@ pub struct ShrinkArgs {
     /// Number of candidates to run in parallel [default: the number of cores]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
+    #[command(flatten)]
+    pub changes: Changes,
+    #[command(flatten)]
+    pub seed: OneSeed,
+    #[command(flatten)]
+    pub kafka: KafkaArgs,
     /// Print only a JSON document
-    #[arg(long)]
+    #[arg(long, help_heading = REPORTS)]
     pub json: bool,
 }
 
@@ -122,70 +119,34 @@ fn out_file(args: &ShrinkArgs, origin: &Origin) -> PathBuf {
 }
 
 fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
-    let shown = args.what.display();
-    let kafka = args.kafka.arguments();
-    if is_record(&args.what) {
-        if args.seed.is_some()
-            || args.variant.is_some()
-            || !args.changes.overrides.is_empty()
-            || !args.changes.mutants.is_empty()
-        {
-            return Err(format!(
-                "error: {shown} is a record: it already contains the seed, variant, --set and --mutant\n  = help: omit these options, or pass the scenario instead"
-            ));
-        }
-        let record: Record = replay::read(&args.what)?;
-        replay::require_kafka(&record, &args.what, &args.kafka)?;
-        let file = record.scenario_file(args.changes.programs, &args.kafka)?;
-        if record.kafka.is_some() {
-            replay::compare_builds(&record, &file);
-        }
-
-        let overrides = args.changes.with_loss_rule(&record.overrides);
-        let document = file.document(record.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
-        let reproduce =
-            format!("highwater replay {}{}{kafka}", quote_path(&args.what), programs::flag_for(&document));
-        return Ok(Origin {
-            name: file.name,
-            document,
-            seed: record.seed,
-            reproduce,
-            program_host: file.program_host,
-            kafka: file.observed_nodes,
-        });
-    }
-
-    let file = load_file(&args.what, args.kafka.implementation()).map_err(|error| error.message)?;
-    let mut file = args.changes.programs.grant(file);
-    let seed = args.seed.ok_or_else(|| {
+    let changes = &args.changes;
+    let input = args
+        .kafka
+        .load_input(&args.what, changes.programs, &changes.edits.overrides)
+        .map_err(|error| error.message)?;
+    let seed = args.seed.given.or(input.seed()).ok_or_else(|| {
+        let shown = args.what.display();
         format!("error: {shown} is a scenario, so a seed is required\n  = help: add --seed N, as in the command that reproduces the run")
     })?;
-    file.observed_nodes =
-        args.kafka.nodes_with(&file, &args.changes.overrides).map_err(|(_, error)| error)?;
+    if let Some(record) = input.record().filter(|record| record.kafka.is_some()) {
+        replay::compare_builds(record, &input.file);
+    }
 
-    let applied = args.changes.apply(&file, args.variant.as_deref(), &args.changes.overrides);
-    let (scenario, overrides) = applied.map_err(|error| error.to_string())?;
+    let (scenario, overrides) = changes.apply_to(&input)?;
+    let file = input.file;
     apache::check(&scenario, &file).map_err(|error| error.message)?;
     warn_of_overrides(&scenario);
-    let document = file.document(args.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
-    let options = args.changes.arguments(&scenario, args.variant.as_deref());
+
+    let document = file.document(scenario.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
+    let options = changes.arguments(&scenario) + &args.kafka.arguments();
     Ok(Origin {
         name: file.name,
         document,
         seed,
-        reproduce: format!("highwater run {} --seed {seed}{options}{kafka}", quote_path(&args.what)),
+        reproduce: format!("highwater run {} --seed {seed}{options}", quote_path(&args.what)),
         program_host: file.program_host,
         kafka: file.observed_nodes,
     })
-}
-
-/// True if the file is a record, or if nothing but its extension says what it should be.
-fn is_record(path: &Path) -> bool {
-    match FileKind::of_path(path) {
-        FileKind::Record => true,
-        FileKind::Unknown => path.extension().is_some_and(|e| e == "rec" || e == "record"),
-        _ => false,
-    }
 }
 
 fn progress_bar(json: bool) -> ProgressBar {

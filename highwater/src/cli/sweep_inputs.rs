@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use scenario::text::quote_argument;
 use search::sweep::plan::{self, Case, Member, Plan, Skipped};
 use sim::runner::RunError;
 
@@ -106,7 +105,8 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<Input>, Plan), Ref
     let mut cases = Vec::new();
     let mut refusals = Refusals::new();
     for path in &inputs.paths {
-        let loaded = load_with_nodes(args, path).and_then(|file| {
+        let input = args.kafka.load_input(path, args.changes.programs, &args.changes.edits.overrides);
+        let loaded = input.and_then(|file| {
             let own = if is_single { cases_of(args, &file) } else { member_cases(args, &file, files.len()) };
             Ok((own?, file))
         });
@@ -133,54 +133,41 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<Input>, Plan), Ref
     let named: Vec<String> = args.scenarios.iter().map(|path| path.display().to_string()).collect();
     let plan = Plan {
         scenario: named.join(" "),
-        seeds: args.seeds.bounds(),
+        seeds: args.seeds.or_default(),
         cases,
-        shard: args.shard.unwrap_or((1, 1)),
+        shard: args.shard.or_whole(),
         fingerprint: if is_single { fingerprint(args, &files[0]) } else { String::new() },
         skipped: inputs.skipped.clone(),
     };
     Ok((files, plan))
 }
 
-/// Loads a scenario for the nodes that the options choose.
-fn load_with_nodes(args: &SweepArgs, path: &Path) -> Result<Input, Error> {
-    let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
-    let mut input = Input::load(path, args.kafka.implementation(), args.changes.programs)?;
-    input.require_kafka(&args.kafka).map_err(invalid)?;
-
-    let nodes = args.kafka.nodes_with(&input.file, &input.overrides(&args.changes.overrides));
-    input.file.observed_nodes = nodes.map_err(|(_, error)| invalid(error))?;
-    Ok(input)
-}
-
 fn fingerprint(args: &SweepArgs, input: &Input) -> String {
     let changes = &args.changes;
-    let overrides = changes.with_loss_rule(&input.overrides(&changes.overrides));
-    input.file.fingerprint(&[overrides, changes.mutants.clone()].concat())
+    let overrides = changes.with_loss_rule(&input.overrides(&changes.edits.overrides));
+    input.file.fingerprint(&[overrides, changes.edits.mutants.clone()].concat())
 }
 
 /// Returns the variants of a scenario, or the one of a record, each with each cell of the matrix.
 fn cases_of(args: &SweepArgs, input: &Input) -> Result<Vec<Case>, Error> {
     let file = &input.file;
     let changes = &args.changes;
-    let mutants: String =
-        changes.mutants.iter().map(|name| format!(" --mutant {}", quote_argument(name))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
         let (scenario, _) = changes.apply(file, variant, &input.overrides(set))?;
         apache::check(&scenario, file).map(|()| scenario)
     };
 
-    let given = args.variant.as_deref();
+    let given = args.changes.edits.variant.as_deref();
     let variants = match input.record() {
         Some(_) => vec![input.variant(given).map(str::to_owned)],
         None => plan::variants(file, given),
     };
-    let mut arguments = mutants + changes.loss_flag() + &args.kafka.arguments();
+    let mut arguments = changes.edits.mutant_arguments() + changes.loss_flag() + &args.kafka.arguments();
     if input.variant(None).is_some() && input.variant(given).is_none() {
         arguments += " --variant none";
     }
 
-    let mut cases = plan::cases(&variants, &changes.overrides, &args.matrix, &arguments, apply)?;
+    let mut cases = plan::cases(&variants, &changes.edits.overrides, &args.matrix, &arguments, apply)?;
     for case in &mut cases {
         case.recorded_failure = input.record().and_then(|record| record.finding.clone());
     }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use ::search::sweep::plan::{Case, Plan};
 use ::search::sweep::pool::StopReason;
+use ::search::sweep::seeds::SeedSet;
 use ::search::sweep::summary::RunSummary;
 use scenario::format::saved_failure::FOLDER_SUFFIX;
 use scenario::program::ProgramHost;
@@ -31,9 +32,9 @@ const DEFAULT_SEEDS: u64 = 100;
 const LAST_SEED: u64 = 1_000_000_000;
 
 /// The options that say which runs are made, and not what each of them checks.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Schedule {
-    pub seeds: Option<(u64, u64)>,
+    pub seeds: Option<SeedSet>,
     /// In seconds of real time.
     pub budget: Option<f64>,
     pub jobs: Option<usize>,
@@ -117,7 +118,10 @@ impl Test {
         let executor =
             Executor::new(host, build, given.live.then(live::Options::default), nodes, schedule.budget);
         let (file, scenario) = executor
-            .load(&setup.options.file_name(seeds.0), &setup.document(&setup.named_episodes(seeds.0)))
+            .load(
+                &setup.options.file_name(seeds.first()),
+                &setup.document(&setup.named_episodes(seeds.first())),
+            )
             .map_err(|error| format!("error: {error}"))?;
 
         let mut arguments = format!("{}{}", scenario.allow_flag(), if given.live { " --live" } else { "" });
@@ -207,7 +211,7 @@ impl Test {
 
     /// Returns true if only the budget ends the test.
     pub fn is_open_ended(&self) -> bool {
-        !self.is_gate && self.schedule.seeds.is_none() && self.plan.seeds.1 == LAST_SEED
+        !self.is_gate && self.schedule.seeds.is_none() && self.plan.seeds.last() == LAST_SEED
     }
 
     /// Returns the number of verdicts that a PASS needs. With a budget alone, each named fault must have been tried.
@@ -216,8 +220,10 @@ impl Test {
         if !self.is_open_ended() {
             return self.announced_runs().saturating_sub(results.runs() - results.totals.runs);
         }
-        let first_round =
-            Plan { seeds: (1, results.basis.named_kinds.clamp(1, MAX_NAMED_KINDS)), ..self.plan.clone() };
+        let first_round = Plan {
+            seeds: SeedSet::range(1, results.basis.named_kinds.clamp(1, MAX_NAMED_KINDS)),
+            ..self.plan.clone()
+        };
         let seeds = (0..first_round.len()).map(|number| first_round.seed_and_case(number).0);
         results.totals.runs + seeds.filter(|seed| !results.first_seeds.contains(seed)).count() as u64
     }
@@ -236,14 +242,14 @@ impl Schedule {
             || setup.named_kinds().is_empty()
     }
 
-    /// Returns the first and the last seed.
-    pub fn seeds(&self, setup: &Setup) -> (u64, u64) {
+    /// Returns the given seeds, or else the default for this test.
+    pub fn seeds(&self, setup: &Setup) -> SeedSet {
         let last = match self.budget {
             _ if setup.options.is_live => setup.observed.kinds.len() as u64,
             Some(_) => LAST_SEED,
             None if setup.searches() => DEFAULT_SEEDS,
             None => DEFAULT_SEEDS / 2,
         };
-        self.seeds.unwrap_or((1, last))
+        self.seeds.clone().unwrap_or_else(|| SeedSet::range(1, last.max(1)))
     }
 }

@@ -49,9 +49,11 @@ impl<'a, 'b> Search<'a, 'b> {
         test.plan.seeds = test.schedule.seeds(&test.setup);
 
         // A program without input has no reference, but the search needs its points.
-        let aims = test.setup.searches() && test.plan.seeds.1 > test.setup.named_kinds().len() as u64;
+        let aims = test.setup.searches() && test.plan.seeds.last() > test.setup.named_kinds().len() as u64;
         if runs.is_empty() && aims {
-            runs.push(test.executor.run_alone(test.setup.clone(), Vec::new(), test.plan.seeds.0)?.passed()?);
+            runs.push(
+                test.executor.run_alone(test.setup.clone(), Vec::new(), test.plan.seeds.first())?.passed()?,
+            );
         }
         runs.iter().for_each(|run| self.session.planner.observe_reference(&run.trace()));
         Ok(())

@@ -6,6 +6,7 @@ use reports::{Crash, Verdict};
 use search::shrink::Goal;
 use search::sweep::failures::{FailureKind, Failures};
 use search::sweep::pool::StopReason;
+use search::sweep::seeds::SeedSet;
 use search::sweep::summary::RunSummary;
 use sim::runner::RunFailure;
 
@@ -57,7 +58,7 @@ impl<'a> Session<'a> {
     pub fn run(test: &'a mut Test, listener: &'a mut dyn Listener) -> Result<StopReason, String> {
         let mut session = Session {
             planner: Planner::new(test.setup.clone(), test.plan.shard),
-            reference: Reference::new(test.setup.clone(), test.plan.seeds.0),
+            reference: Reference::new(test.setup.clone(), test.plan.seeds.first()),
             test,
             listener,
             failures: 0,
@@ -99,7 +100,7 @@ impl<'a> Session<'a> {
         let (Some((first, _)), Some((last, _))) = (self.held.first(), self.held.last()) else {
             return Ok(());
         };
-        self.test.plan.seeds = (first.seed, last.seed);
+        self.test.plan.seeds = SeedSet::range(first.seed, last.seed);
         self.held.drain(..).try_for_each(|(line, record)| self.test.add(&line, record, self.listener))
     }
 
@@ -110,7 +111,7 @@ impl<'a> Session<'a> {
             return Ok(Vec::new());
         }
 
-        let (reference, runs) = Reference::establish(setup, executor, plan.seeds.0)?;
+        let (reference, runs) = Reference::establish(setup, executor, plan.seeds.first())?;
         if runs.iter().filter_map(Run::program).any(|program| program.liveness_restarts > Some(0)) {
             results
                 .notes

@@ -131,6 +131,11 @@ impl Shell {
         Ok(shell)
     }
 
+    /// Returns the scenario from which the cluster starts, to be changed before the first command.
+    pub fn initial_scenario_mut(&mut self) -> &mut Value {
+        &mut self.host.setup.document
+    }
+
     /// Enables the command `grade`.
     pub fn with_grader(mut self, grader: crate::grade::GradeFn) -> Shell {
         self.host.grader = Some(grader);

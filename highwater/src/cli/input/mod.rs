@@ -16,7 +16,7 @@ use service_test::saved_failure::SavedFailure;
 
 pub use self::file_kind::{FileKind, has_cluster_extension};
 pub use self::refusal::{Expected, refusal};
-use super::apache::KafkaArgs;
+use super::groups::nodes::KafkaArgs;
 use super::out;
 use super::programs::Permission;
 use super::record::{Record, RecordedKafka};

@@ -5,13 +5,15 @@ use std::path::PathBuf;
 use clap::Args;
 use render::svg;
 
-use crate::cli::apache::KafkaArgs;
-use crate::cli::changes::Changes;
-use crate::cli::ci::CiArgs;
+use crate::cli::groups::changes::Changes;
+use crate::cli::groups::nodes::KafkaArgs;
+use crate::cli::groups::reports::ReportArgs;
+use crate::cli::groups::seeds::OneSeed;
 use crate::cli::live::LiveArgs;
 use crate::cli::stacks::StacksArgs;
-use crate::cli::verbosity::VerbosityArgs;
 use crate::cli::what_if::WhatIfArgs;
+
+const FILES: &str = "Files of the run";
 
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
@@ -21,58 +23,6 @@ pub struct RunArgs {
     /// True if the command was spelled `replay`.
     #[arg(skip)]
     pub is_replay: bool,
-    /// The seed [default: random, and printed; for a record or a saved session or failure, its own]
-    #[arg(long)]
-    pub seed: Option<u64>,
-    /// Run this variant of the scenario
-    #[arg(long)]
-    pub variant: Option<String>,
-    #[command(flatten)]
-    pub changes: Changes,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    /// Write a record of the run, for `highwater replay`
-    #[arg(long, value_name = "FILE")]
-    pub record: Option<PathBuf>,
-    /// Write the final state of the nodes' disks to this directory, which must be new or empty
-    #[arg(long, value_name = "DIR")]
-    pub keep_disks: Option<PathBuf>,
-    /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
-    #[arg(long, value_name = "FILE")]
-    pub edn: Option<PathBuf>,
-    /// Write all that programs print, with the time, process and stream of each line
-    #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
-    #[command(flatten)]
-    pub stacks: StacksArgs,
-    /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
-    #[arg(long, value_name = "FILE")]
-    pub film: Option<PathBuf>,
-    /// Write the run as a single HTML page that works offline
-    #[arg(long, value_name = "FILE")]
-    pub html: Option<PathBuf>,
-    /// Write an SVG picture for slides and papers
-    #[arg(long, value_name = "FILE")]
-    pub svg: Option<PathBuf>,
-    /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
-    /// a group's assignments [default: the most informative]
-    ///
-    /// transactions:orders-0 adds the last stable offset to the logs, and quorum:controllers shows the quorum's
-    /// leader, voters and observers. program:billing follows an input through a program.
-    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
-    pub svg_of: Option<svg::Selection>,
-    /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
-    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::parse_time)]
-    pub svg_at: Option<i64>,
-    /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
-    #[arg(long, value_name = "FILE")]
-    pub pcap: Option<PathBuf>,
-    /// Write one line for each item of the digest to this file
-    #[arg(long, value_name = "FILE")]
-    pub trace: Option<PathBuf>,
     /// Run the seed twice, and name the first event or system call that differs (exits with 5)
     #[arg(long)]
     pub check_determinism: bool,
@@ -80,7 +30,13 @@ pub struct RunArgs {
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
+    pub stacks: StacksArgs,
+    #[command(flatten)]
+    pub changes: Changes,
+    #[command(flatten)]
     pub what_if: WhatIfArgs,
+    #[command(flatten)]
+    pub seed: OneSeed,
     #[command(flatten)]
     pub kafka: KafkaArgs,
     /// Write the logs of Apache Kafka's nodes to this directory, with the times of the report
@@ -89,5 +45,42 @@ pub struct RunArgs {
     #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
-    pub ci: CiArgs,
+    pub reports: ReportArgs,
+    /// Write the run as a single HTML page that works offline
+    #[arg(long, value_name = "FILE")]
+    pub html: Option<PathBuf>,
+    /// Write a record of the run, for `highwater replay`
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub record: Option<PathBuf>,
+    /// Write the final state of the nodes' disks to this directory, which must be new or empty
+    #[arg(long, value_name = "DIR", help_heading = FILES)]
+    pub keep_disks: Option<PathBuf>,
+    /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub edn: Option<PathBuf>,
+    /// Write all that programs print, with the time, process and stream of each line
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub output: Option<PathBuf>,
+    /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub film: Option<PathBuf>,
+    /// Write an SVG picture for slides and papers
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub svg: Option<PathBuf>,
+    /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
+    /// a group's assignments [default: the most informative]
+    ///
+    /// transactions:orders-0 adds the last stable offset to the logs, and quorum:controllers shows the quorum's
+    /// leader, voters and observers. program:billing follows an input through a program.
+    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection, help_heading = FILES)]
+    pub svg_of: Option<svg::Selection>,
+    /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
+    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::parse_time, help_heading = FILES)]
+    pub svg_at: Option<i64>,
+    /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub pcap: Option<PathBuf>,
+    /// Write one line for each item of the digest to this file
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub trace: Option<PathBuf>,
 }

@@ -30,7 +30,9 @@ pub fn run(args: &RunArgs) -> u8 {
     match run_in_timing(args, None) {
         Ok(code) => code,
         Err(Abort::Interrupted) => super::INTERRUPTED,
-        Err(Abort::Refused(error)) => args.ci.report_invalid(&args.scenario, &error, args.json),
+        Err(Abort::Refused(error)) => {
+            args.reports.ci.report_invalid(&args.scenario, &error, args.reports.json)
+        }
     }
 }
 
@@ -62,13 +64,13 @@ impl From<(u8, String)> for Abort {
 fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort> {
     let mut run = prepare(args, retrial.and_then(|retrial| retrial.timing.as_ref()))?;
     let PreparedRun { scenario, seed, .. } = &run;
-    if !args.json {
+    if !args.reports.json {
         let drawn = scenario.drawn(*seed).map_err(|problem| format!("error: with seed {seed}: {problem}"))?;
-        announce(&drawn, *seed, args.verbosity.level());
+        announce(&drawn, *seed, args.reports.verbosity.level());
     }
 
     let handle = Arc::new(Handle::default());
-    let mut output = RunOutput::new(args.json, args.verbosity.level());
+    let mut output = RunOutput::new(args.reports.json, args.reports.verbosity.level());
     if args.live.live {
         let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)
             .map_err(|error| format!("error: {error}"))?;
@@ -76,7 +78,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
         return Ok(publish_report(args, &run.input.file.path, &output, &report, None));
     }
 
-    let original = args.what_if.run_original(&mut run.scenario, run.seed, &handle, args.json)?;
+    let original = args.what_if.run_original(&mut run.scenario, run.seed, &handle, args.reports.json)?;
     let PreparedRun { input, scenario, overrides, seed, .. } = &run;
     let file = &input.file;
 
@@ -123,8 +125,8 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     film::write(args, scenario, &file.text, overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
     let exit_code = publish_report(args, &file.path, &output, &outcome.report, answer.as_ref());
-    if !args.json {
-        run.repetition.print_digest_note(input, &outcome, args.verbosity.quiet);
+    if !args.reports.json {
+        run.repetition.print_digest_note(input, &outcome, args.reports.verbosity.quiet);
     }
     Ok(exit_code)
 }
@@ -141,7 +143,7 @@ fn simulate(
             .map_err(|error| format!("error: --keep-disks {}: {error}", dir.display()))?;
     }
 
-    let simulated = wait::for_run(handle, args.json, || {
+    let simulated = wait::for_run(handle, args.reports.json, || {
         let mut outcome = runner::run(&run.scenario, options)?;
         if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
             check_determinism(&run.scenario, options, &mut outcome)?;
@@ -183,10 +185,10 @@ fn publish_report(
     answer: Option<&Answer>,
 ) -> u8 {
     output.finish(report, answer);
-    if args.ci.any() {
+    if args.reports.ci.any() {
         let suite = reports::ci::run_suite(report, path.display().to_string());
-        if let Err(error) = args.ci.write(&[suite], args.json) {
-            return args.ci.report_error(&args.scenario, &error, args.json);
+        if let Err(error) = args.reports.ci.write(&[suite], args.reports.json) {
+            return args.reports.ci.report_error(&args.scenario, &error, args.reports.json);
         }
     }
     report.verdict.exit_code()
@@ -201,10 +203,10 @@ fn investigate(
     outcome: &mut Outcome,
 ) -> Result<Option<Answer>, String> {
     let scenario = &run.scenario;
-    let has_other_reader = args.html.is_some() || args.film.is_some() || args.ci.any();
+    let has_other_reader = args.html.is_some() || args.film.is_some() || args.reports.ci.any();
 
     // Scripts check their records with `replay --json`, which costs only the one run.
-    let is_check = args.is_replay && args.json && run.repetition.is_of_recorded_run();
+    let is_check = args.is_replay && args.reports.json && run.repetition.is_of_recorded_run();
     if is_check && !has_other_reader && !args.verify_remedy {
         return args.stacks.add(scenario, options, outcome).map(|()| None);
     }
@@ -228,7 +230,7 @@ fn investigate(
 fn effort(args: &RunArgs) -> Effort {
     if args.verify_remedy {
         Effort::Unlimited
-    } else if (args.json || args.verbosity.quiet) && args.html.is_none() {
+    } else if (args.reports.json || args.reports.verbosity.quiet) && args.html.is_none() {
         Effort::Causes
     } else if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
         Effort::Interactive

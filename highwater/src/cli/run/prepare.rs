@@ -7,7 +7,7 @@ use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::RunError;
 
 use super::{Abort, RunArgs};
-use crate::cli::changes::Changes;
+use crate::cli::groups::changes::Changes;
 use crate::cli::input::{Input, Stored};
 use crate::cli::replay::{self, Repetition};
 use crate::cli::{apache, files, live, out, record};
@@ -31,7 +31,7 @@ pub(super) struct PreparedRun {
 /// Loads the scenario, chooses the seed, and refuses what cannot run.
 pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<PreparedRun, Abort> {
     let mut changes = args.changes.clone();
-    changes.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
+    changes.edits.overrides.extend(timing.and_then(|timing| timing.delay.clone()));
     // Real nodes are set up from the settings as the core reads them, also if they are Apache Kafka's.
     let implementation = if args.live.live { Implementation::Core } else { args.kafka.implementation() };
     let mut input = Input::load(&args.scenario, implementation, args.changes.programs)?;
@@ -41,10 +41,10 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
         out::eprintln(&format!("note: {path} is a scenario and no record, so this is `highwater run`"));
     }
 
-    let variant = input.variant(args.variant.as_deref());
+    let variant = input.variant(args.changes.edits.variant.as_deref());
     let (mut scenario, mut overrides) =
-        changes.apply(&input.file, variant, &input.overrides(&changes.overrides))?;
-    let seed = timing.map(|timing| timing.seed).or(args.seed).or(input.seed());
+        changes.apply(&input.file, variant, &input.overrides(&changes.edits.overrides))?;
+    let seed = timing.map(|timing| timing.seed).or(args.seed.given).or(input.seed());
     args.what_if.check_seed(seed)?;
     let seed = seed.unwrap_or_else(source::random_seed);
 
@@ -91,7 +91,7 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
 /// Returns how closely the options follow the stored run, and says so if another build has recorded it.
 fn repetition(args: &RunArgs, input: &Input, overrides: &[String], seed: u64) -> Repetition {
     let is_unchanged = overrides == input.overrides(&[])
-        && input.variant(args.variant.as_deref()) == input.variant(None)
+        && input.variant(args.changes.edits.variant.as_deref()) == input.variant(None)
         && !args.what_if.is_given()
         && !args.live.live;
     match &input.stored {
@@ -119,8 +119,8 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
         ("--svg", args.svg.as_ref()),
         ("--pcap", args.pcap.as_ref()),
         ("--trace", args.trace.as_ref()),
-        ("--junit", args.ci.junit.as_ref()),
-        ("--sarif", args.ci.sarif.as_ref()),
+        ("--junit", args.reports.ci.junit.as_ref()),
+        ("--sarif", args.reports.ci.sarif.as_ref()),
     ];
     files::check(&[args.scenario.as_path()], &writes)?;
     args.kafka_logs.as_ref().map_or(Ok(()), |dir| apache::write_logs(dir, &[]))?;
@@ -128,11 +128,11 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 }
 
 fn as_what_if(args: &RunArgs, scenario: &Scenario, seed: u64) -> Option<String> {
-    if args.changes.overrides.is_empty() {
+    if args.changes.edits.overrides.is_empty() {
         return None;
     }
     let mut others = args.changes.clone();
-    let what_if = WhatIf { changes: std::mem::take(&mut others.overrides) };
+    let what_if = WhatIf { changes: std::mem::take(&mut others.edits.overrides) };
     Some(reproduce(args, &others, scenario, seed, Repetition::None) + &what_if.arguments(scenario))
 }
 
@@ -151,7 +151,7 @@ fn reproduce(
         true => format!("highwater replay {file}"),
         false => format!("highwater run {file} --seed {seed}"),
     };
-    line += &changes.arguments(scenario, args.variant.as_deref());
+    line += &changes.arguments(scenario);
     if args.check_determinism {
         line.push_str(" --check-determinism");
     }

@@ -17,6 +17,8 @@ use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
 use self::history::HistoryFile;
+use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
+use super::groups::seeds::OneSeed;
 use super::input::{Input, has_cluster_extension};
 use super::{import, out};
 
@@ -36,14 +38,15 @@ pub struct ShellArgs {
     /// lab.md [default: three brokers and a controller]
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// The seed [default: random, and printed; for a record or a saved session, its own]
-    #[arg(long)]
-    pub seed: Option<u64>,
+    #[command(flatten)]
+    pub edits: Edits,
+    #[command(flatten)]
+    pub seed: OneSeed,
 }
 
 /// Runs a session and returns the exit code of its last command.
 pub fn shell(args: &ShellArgs) -> Result<u8, String> {
-    let (shell, sheet, seed) = open(&args.files, args.seed)?;
+    let (shell, sheet, seed) = open(&args.files, &args.edits, args.seed.given)?;
     if sheet.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
         out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
         return run_interactive(shell);
@@ -56,7 +59,7 @@ pub fn shell(args: &ShellArgs) -> Result<u8, String> {
 }
 
 /// Creates the session for the files of the command line, and reads the lab sheet among them. Also returns the seed.
-fn open(files: &[PathBuf], seed: Option<u64>) -> Result<(Shell, Option<Sheet>, u64), String> {
+fn open(files: &[PathBuf], edits: &Edits, seed: Option<u64>) -> Result<(Shell, Option<Sheet>, u64), String> {
     let (sheets, others): (Vec<PathBuf>, Vec<PathBuf>) =
         files.iter().cloned().partition(|path| sheet::is_sheet(path));
     if let [first, second, ..] = &sheets[..] {
@@ -71,9 +74,15 @@ fn open(files: &[PathBuf], seed: Option<u64>) -> Result<(Shell, Option<Sheet>, u
     };
     let seed = seed.or(input.as_ref().and_then(Input::seed)).unwrap_or_else(crate::source::random_seed);
     let shell = match &input {
-        Some(input) => from_scenario(input, seed)?,
-        None if others.is_empty() => Shell::new(None, seed),
-        None => from_cluster_files(&others, seed)?,
+        Some(input) => Shell::new(Some(edited_document(input, edits)?), seed),
+        None if others.is_empty() => with_default_cluster(edits, seed)?,
+        None if edits.is_empty() => from_cluster_files(&others, seed)?,
+        None => {
+            let help = "edit those files, or convert them to a scenario with `highwater import`";
+            return Err(format!(
+                "error: --set, --variant and --mutant cannot change the files of a cluster\n  = help: {help}"
+            ));
+        }
     };
 
     let shell = shell.with_grader(super::grade::grade_in_shell);
@@ -84,16 +93,26 @@ fn open(files: &[PathBuf], seed: Option<u64>) -> Result<(Shell, Option<Sheet>, u
     }
 }
 
-fn from_scenario(input: &Input, seed: u64) -> Result<Shell, String> {
-    let file = input.flattened(None, &[])?;
-    super::programs::refuse("shell", &file)?;
-    super::changes::note_unchecked_invariants(
-        "shell",
-        &file.variant(None).map_err(|error| error.to_string())?,
-    );
+fn edited_document(input: &Input, edits: &Edits) -> Result<serde_json::Value, String> {
+    let (scenario, overrides) = edits.apply_to(input)?;
+    super::programs::refuse("shell", &input.flattened(edits.variant.as_deref(), &edits.overrides)?)?;
+    note_unchecked_invariants("shell", &scenario);
+    if !edits.is_empty() {
+        warn_of_overrides(&scenario);
+    }
+    input.file.document(scenario.variant.as_deref(), &overrides).map_err(|error| error.to_string())
+}
 
-    let document = file.document(None, &[]).map_err(|error| error.to_string())?;
-    Ok(Shell::new(Some(document), seed))
+fn with_default_cluster(edits: &Edits, seed: u64) -> Result<Shell, String> {
+    let mut shell = Shell::new(None, seed);
+    if !edits.is_empty() {
+        let name = PathBuf::from("the default cluster");
+        let document = shell.initial_scenario_mut();
+        let file = scenario::parse(&name, document.to_string()).map_err(|error| error.to_string())?;
+        let input = Input::of_scenario(&name, file).map_err(|error| error.message)?;
+        *document = edited_document(&input, edits)?;
+    }
+    Ok(shell)
 }
 
 /// Creates a shell from a compose file or properties files, and prints the settings that were dropped or

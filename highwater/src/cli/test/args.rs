@@ -3,23 +3,23 @@
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, TypedValueParser};
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use scenario::program::InputFilter;
 
 use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, SchemaArgs};
-use crate::cli::apache::KafkaArgs;
-use crate::cli::ci::CiArgs;
+use crate::cli::groups::nodes::KafkaArgs;
+use crate::cli::groups::reports::ReportArgs;
+use crate::cli::groups::seeds::{ManySeeds, Shard, Stopping, parse_budget};
 use crate::cli::help::short::hide_rare_options;
 use crate::cli::spelling;
-use crate::cli::sweep::{Seeds, parse_budget, parse_seeds, parse_shard};
 use crate::cli::up::passwords;
-use crate::cli::verbosity::VerbosityArgs;
 use service_test::faults::FaultKind;
 use service_test::faults::point::Exclusion;
 use service_test::options::given::GivenOptions;
 
 /// Options of `highwater test`.
 #[derive(Args, Debug)]
+#[command(mut_args(describe_for_test))]
 pub struct TestArgs {
     /// A topic that the program reads, to which Highwater writes input; may be repeated
     ///
@@ -53,7 +53,7 @@ pub struct TestArgs {
     #[arg(
         long,
         value_name = "SEED",
-        conflicts_with_all = ["seeds", "jobs", "budget", "keep_going", "shard", "merge", "live", "KafkaArgs", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
+        conflicts_with_all = ["seeds", "seed", "fail_fast", "jobs", "budget", "keep_going", "shard", "merge", "live", "KafkaArgs", "html", "json", "jsonl", "junit", "sarif", "github", "verbose", "quiet"]
     )]
     pub print: Option<u64>,
     /// The program and its arguments. It runs with your rights and without a sandbox
@@ -174,46 +174,25 @@ pub struct TestArgs {
     pub live: bool,
     #[command(flatten)]
     pub kafka: KafkaArgs,
-    /// Search with this range of seeds, inclusive, in place of the gate
-    ///
-    /// A search without it has 1..100, or 1..50 with only named --faults. With --budget it has as many as fit, and with
-    /// --live one for each kind of fault.
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Seeds")]
-    pub seeds: Option<Seeds>,
-    /// Number of parallel runs, of which at most 16 are used [default: the number of cores; with --live, 1]
-    #[arg(long, value_name = "N", help_heading = "Seeds")]
-    pub jobs: Option<usize>,
-    /// Search for this much real time, such as 30s, 10m or 2h
-    ///
-    /// The exit code is 7 if it ends before the last of --seeds, or before each named fault was tried.
-    #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Seeds")]
-    pub budget: Option<f64>,
-    /// Go on after a failure, and show each kind of failure once
-    #[arg(long, help_heading = "Seeds")]
-    pub keep_going: bool,
-    /// Search with every Nth seed: 2/5 is the second of five shards
-    ///
-    /// The lines of --jsonl then have all that --merge needs, including the saved scenarios with the values of --env.
-    #[arg(long, value_name = "I/N", value_parser = parse_shard, help_heading = "Seeds")]
-    pub shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    pub seeds: ManySeeds,
+    #[command(flatten)]
+    pub stopping: Stopping,
+    #[command(flatten)]
+    pub shard: Shard,
     /// Run nothing; merge the --jsonl files of all shards of this test, and save their scenarios
     ///
     /// --html then writes only the overview.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl"], help_heading = "Seeds")]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl"])]
     pub merge: Vec<PathBuf>,
+    #[command(flatten)]
+    pub reports: ReportArgs,
     /// Write an overview, index.html, and a page of each saved failure to this directory
-    #[arg(long, value_name = "DIR", help_heading = "Reports")]
+    #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
     /// Write one line of JSON per run to this file, in seed order; `-` is standard output
-    #[arg(long, value_name = "FILE", help_heading = "Reports")]
+    #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
-    /// Print only a JSON document
-    #[arg(long, conflicts_with_all = ["verbose", "quiet"], help_heading = "Reports")]
-    pub json: bool,
-    #[command(flatten)]
-    pub verbosity: VerbosityArgs,
-    #[command(flatten)]
-    pub ci: CiArgs,
 }
 
 impl TestArgs {
@@ -275,7 +254,7 @@ impl TestArgs {
 
     /// Returns true if standard output is reserved for JSON.
     pub fn json_on_stdout(&self) -> bool {
-        self.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
+        self.reports.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
     }
 }
 
@@ -307,6 +286,34 @@ impl FromArgMatches for LazyTestArgs {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         self.0.update_from_arg_matches(matches)
     }
+}
+
+/// Says in the help of a shared option what it means for a test.
+fn describe_for_test(arg: Arg) -> Arg {
+    let (summary, details) = match arg.get_id().as_str() {
+        "seeds" => (
+            "Search with these seeds, such as 1..500 or 5,8, in place of the gate",
+            "A search without it has 1..100, or 1..50 with only named --faults. With --budget it has as many as fit, \
+             and with --live one for each kind of fault.",
+        ),
+        "seed" => (
+            "Search with only this seed",
+            "A search learns from its earlier seeds. So to repeat a failure, run the scenario that it has saved.",
+        ),
+        "jobs" => {
+            ("Number of parallel runs [default: the number of cores; with --live, 1]", "At most 16 are used.")
+        }
+        "budget" => (
+            "Search for this much real time, such as 30s, 10m or 2h",
+            "The exit code is 7 if it ends before the last of --seeds, or before each named fault was tried.",
+        ),
+        "shard" => (
+            "Search with every Nth seed: 2/5 is the second of five shards",
+            "The lines of --jsonl then have all that --merge needs, including the saved scenarios with the values of --env.",
+        ),
+        _ => return arg,
+    };
+    arg.help(summary).long_help(format!("{summary}\n\n{details}"))
 }
 
 fn fault_kind() -> impl TypedValueParser<Value = FaultKind> {

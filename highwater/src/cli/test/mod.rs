@@ -31,11 +31,11 @@ pub fn test(args: &TestArgs) -> u8 {
     if !os::process_group::SUPPORTED {
         let message = "error: `highwater test` cannot run programs on Windows\n  \
                        = help: run it in WSL, or start `highwater up` and use `highwater ctl check`";
-        return args.ci.report_error(Path::new("test"), message, args.json_on_stdout());
+        return args.reports.ci.report_error(Path::new("test"), message, args.json_on_stdout());
     }
 
     match &args.options {
-        _ if args.verbosity.quiet => {}
+        _ if args.reports.verbosity.quiet => {}
         Some(path) => out::eprintln(&format!("Options were read from {}.", path.display())),
         None if Path::new(options_file::DEFAULT_PATH).exists() => {
             out::eprintln(&format!(
@@ -55,7 +55,7 @@ pub fn test(args: &TestArgs) -> u8 {
     result.unwrap_or_else(|error| {
         let executable =
             scenario::secrets::hide_in_executable(args.command.first().map_or("test", String::as_str));
-        args.ci.report_error(Path::new(&executable), &error, args.json_on_stdout())
+        args.reports.ci.report_error(Path::new(&executable), &error, args.json_on_stdout())
     })
 }
 
@@ -76,11 +76,11 @@ fn print(setup: &Setup, seed: u64) {
 fn prepare(args: &TestArgs) -> Result<Test, String> {
     let given = args.given_options().map_err(|error| format!("error: {error}"))?;
     let schedule = Schedule {
-        seeds: args.seeds.map(|seeds| seeds.bounds()),
-        budget: args.budget,
-        jobs: args.jobs,
-        shard: args.shard.or((!args.merge.is_empty()).then_some((1, 1))),
-        keep_going: args.keep_going,
+        seeds: args.seeds.given(),
+        budget: args.seeds.budget,
+        jobs: args.seeds.jobs,
+        shard: args.shard.given.or((!args.merge.is_empty()).then_some((1, 1))),
+        keep_going: args.stopping.keep_going,
     };
     let kafka =
         args.kafka.only_release()?.map(|nodes| KafkaChoice { nodes, arguments: args.kafka.arguments() });
@@ -89,7 +89,8 @@ fn prepare(args: &TestArgs) -> Result<Test, String> {
 
 /// Runs a test or merges its shards, writes the reports, and returns the exit code.
 fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
-    let writes = [("--jsonl", &args.jsonl), ("--junit", &args.ci.junit), ("--sarif", &args.ci.sarif)];
+    let writes =
+        [("--jsonl", &args.jsonl), ("--junit", &args.reports.ci.junit), ("--sarif", &args.reports.ci.sarif)];
     let reads: Vec<&Path> = args.command.iter().map(Path::new).chain(test.setup.options.files()).collect();
     let given = args.options.iter().chain(&args.merge).map(|path| path.as_path());
     let reads: Vec<&Path> = reads.into_iter().chain(given).filter(|path| path.is_file()).collect();
@@ -141,5 +142,5 @@ fn merge(args: &TestArgs, test: &mut Test, progress: &mut Progress<'_>) -> Resul
     for (line, record) in merge::read(&test.plan, &args.merge)? {
         test.add(&line, record, progress)?;
     }
-    Ok(if args.budget.is_some() { StopReason::OutOfTime } else { StopReason::Done })
+    Ok(if args.seeds.budget.is_some() { StopReason::OutOfTime } else { StopReason::Done })
 }

@@ -28,7 +28,7 @@ pub struct Progress<'a> {
 
 impl<'a> Progress<'a> {
     pub fn new(args: &'a TestArgs, test: &Test) -> Progress<'a> {
-        let is_hidden = args.json || args.verbosity.quiet || !args.merge.is_empty();
+        let is_hidden = args.reports.json || args.reports.verbosity.quiet || !args.merge.is_empty();
         let bar = progress_bar(is_hidden, 0);
         if test.is_open_ended() {
             let style = indicatif::ProgressStyle::with_template("{spinner} {pos} seeds in {elapsed}");
@@ -36,7 +36,7 @@ impl<'a> Progress<'a> {
         }
         bar.tick();
 
-        let is_printed = bar.is_hidden() && !args.verbosity.quiet && args.merge.is_empty();
+        let is_printed = bar.is_hidden() && !args.reports.verbosity.quiet && args.merge.is_empty();
         let ticker = is_printed.then(|| print_progress(bar.clone(), test));
         Progress { args, bar, ticker, lines: None, unwritten: Vec::new() }
     }
@@ -55,12 +55,12 @@ impl<'a> Progress<'a> {
         // The lines of a shard have the scenarios of its failures. The writer keeps the permissions of this file.
         let file = self.args.jsonl.as_deref().filter(|path| *path != Path::new("-"));
         if let Some(path) =
-            file.filter(|path| self.args.shard.is_some() && (path.is_file() || !path.exists()))
+            file.filter(|path| self.args.shard.given.is_some() && (path.is_file() || !path.exists()))
         {
             write::file(path, b"", Readers::Owner)
                 .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))?;
         }
-        RunWriter::open(self.args.jsonl.as_deref(), self.args.json, &test.plan, test.announced_runs())
+        RunWriter::open(self.args.jsonl.as_deref(), self.args.reports.json, &test.plan, test.announced_runs())
     }
 }
 
@@ -84,7 +84,7 @@ impl Listener for Progress<'_> {
             record.faults.iter().filter_map(|it| it.combination.clone()).map(Value::from).collect();
         more.extend((!aimed.is_empty()).then(|| ("aimed".to_owned(), aimed.into())));
         more.extend(record.accepted.as_ref().map(|_| ("accepted".to_owned(), true.into())));
-        more.extend(self.args.shard.map(|_| (MERGE_KEY.to_owned(), reports::json::to_value(record))));
+        more.extend(self.args.shard.given.map(|_| (MERGE_KEY.to_owned(), reports::json::to_value(record))));
         let lines = self.take_lines(test)?;
         self.lines.insert(lines).write(&test.plan, line, more)
     }

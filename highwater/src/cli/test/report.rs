@@ -13,7 +13,8 @@ use serde_json::{Map, Value};
 
 use super::args::TestArgs;
 use super::summary::{Summary, UNTESTED};
-use crate::cli::changes::Changes;
+use crate::cli::groups::changes::Changes;
+use crate::cli::input::{Input, Stored};
 use crate::cli::pages::{self, Page};
 use crate::cli::sweep::{RunWriter, exit_code};
 use crate::cli::{UNFINISHED, out, overview};
@@ -36,19 +37,19 @@ pub fn write(
     lines.end(json_tail(args, summary, &pages));
 
     let index = args.html.as_ref().map(|dir| save_overview(dir, summary, &pages)).transpose();
-    let mut text = text(args.verbosity.level(), summary);
-    if !args.verbosity.quiet {
+    let mut text = text(args.reports.verbosity.level(), summary);
+    if !args.reports.verbosity.quiet {
         text += &pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
     }
     if !args.json_on_stdout() {
         out::plain(&text);
-    } else if !args.json {
+    } else if !args.reports.json {
         out::eprintln(&reports::plain::sanitize(&text));
     }
-    if args.ci.any() {
+    if args.reports.ci.any() {
         let mut suite = suite(summary);
         pages::link_from_failures(&pages, &mut suite);
-        args.ci.write(&[suite], args.json_on_stdout())?;
+        args.reports.ci.write(&[suite], args.json_on_stdout())?;
     }
     page_error.and(index.map(drop))?;
     Ok(match (exit_code(&summary.results.totals, &summary.info), summary.status()) {
@@ -79,7 +80,8 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
         plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.options.name.clone(), ..scenario });
         let mut totals = SweepTotals::default();
         totals.add(&plan, &RunSummary::failed(0, seed, reports::Verdict::Violation, String::new()));
-        pages.extend(pages::write(dir, 1, (&[file], &Changes::default()), &plan, &totals)?);
+        let input = Input { argument: file.path.clone(), file, stored: Stored::Nothing };
+        pages.extend(pages::write(dir, 1, (&[input], &Changes::default()), &plan, &totals)?);
     }
     Ok(pages)
 }

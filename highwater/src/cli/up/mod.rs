@@ -25,9 +25,9 @@ use serde_json::json;
 use server::{Clock, ClusterSpec, Observer, Phase};
 use sim::observer::narrator;
 
+use super::groups::reports::VerbosityArgs;
 use super::input::Input;
 use super::printer::{self, Printer};
-use super::verbosity::VerbosityArgs;
 use super::{USAGE, monitoring, out};
 use args::TopicArg;
 pub use args::UpArgs;

@@ -54,20 +54,20 @@ pub struct Audit {
 impl Audit {
     pub fn new(
         file: &ScenarioFile,
+        variant: Option<&str>,
         overrides: &[String],
         probes: Vec<Probe>,
         max_outage: Duration,
     ) -> Result<Audit, AuditError> {
-        let mut names = overrides.iter().filter_map(|change| Some(change.split_once('=')?.0.trim()));
-        if let Some(name) = names.find(|name| SettingOwner::of(name) == SettingOwner::Clients) {
+        if let Some(name) = overrides.iter().find_map(|change| Audit::client_setting(change)) {
             return Err(AuditError::ClientSetting(name.to_owned()));
         }
 
-        let mut scenario = file.with_overrides(None, overrides)?;
+        let mut scenario = file.with_overrides(variant, overrides)?;
         if scenario.has_named_clusters() {
             return Err(AuditError::SeveralClusters(file.path.display().to_string()));
         }
-        let mut base = file.document(None, overrides)?;
+        let mut base = file.document(variant, overrides)?;
         retain(&mut base, |key| ["cluster", "differences", "defects"].contains(&key));
         // Authentication does not affect what survives a fault, and no supervisor restarts a machine that has died.
         retain(&mut base["cluster"], |key| !["security", "restart"].contains(&key));
@@ -78,6 +78,11 @@ impl Audit {
         let default_topic =
             DefaultTopic::of(&scenario, &probes).filter(|default| !default.is_like_any(&scenario.topics));
         Ok(Audit::of(scenario, base, probes, default_topic, max_outage))
+    }
+
+    /// Returns the name in an override, if it is that of a setting of clients.
+    pub fn client_setting(change: &str) -> Option<&str> {
+        Some(change.split_once('=')?.0.trim()).filter(|name| SettingOwner::of(name) == SettingOwner::Clients)
     }
 
     fn of(

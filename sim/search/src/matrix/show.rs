@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::Cell;
 use super::estimate::Estimate;
+use crate::sweep::seeds::SeedSet;
 
 /// Formats a percentage and its interval with two significant digits: `0.52 (0.31-0.87)`.
 fn percent(estimate: Option<Estimate>) -> String {
@@ -121,6 +122,8 @@ struct Document<'a> {
     scenario: &'a str,
     first_seed: u64,
     last_seed: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed_ranges: Option<&'a [(u64, u64)]>,
     confidence: f64,
     cells: Vec<CellJson>,
 }
@@ -145,12 +148,7 @@ struct CellJson {
 }
 
 /// Renders all results as one JSON document.
-pub fn json(
-    scenario: &str,
-    seeds: (u64, u64),
-    cells: &[Cell],
-    replay: impl Fn(usize, u64) -> String,
-) -> Value {
+pub fn json(scenario: &str, seeds: &SeedSet, cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> Value {
     let all = cells.iter().enumerate().map(|(index, cell)| {
         let s = cell.settings;
         CellJson {
@@ -171,11 +169,11 @@ pub fn json(
             reproduce: cell.example().map(|run| replay(index, run.seed)),
         }
     });
-    let (first_seed, last_seed) = seeds;
     reports::json::to_value(&Document {
         scenario,
-        first_seed,
-        last_seed,
+        first_seed: seeds.first(),
+        last_seed: seeds.last(),
+        seed_ranges: seeds.ranges_if_several(),
         confidence: 0.95,
         cells: all.collect(),
     })

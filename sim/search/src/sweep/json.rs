@@ -185,7 +185,8 @@ fn first_run(plan: &Plan, (seed, index): RunKey) -> FirstRun<'_> {
     }
 }
 
-fn ended(reason: StopReason) -> &'static str {
+/// Returns the value of the key `ended`.
+pub fn ended(reason: StopReason) -> &'static str {
     match reason {
         StopReason::Done => "done",
         StopReason::Stopped => "until-violation",

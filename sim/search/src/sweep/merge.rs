@@ -96,7 +96,7 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     let first = seen.iter().position(|seen| *seen == 0);
     let cases = plan.cases.len() as u64;
     merged.missing =
-        first.map(|index| (missing, plan.seeds.0 + index as u64 / cases, index % plan.cases.len()));
+        first.map(|index| (missing, plan.seeds.at(index as u64 / cases), index % plan.cases.len()));
     Ok(merged)
 }
 

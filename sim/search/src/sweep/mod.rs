@@ -17,6 +17,7 @@ pub mod merge;
 pub mod outages;
 pub mod plan;
 pub mod pool;
+pub mod seeds;
 pub mod show;
 pub mod summary;
 pub mod totals;

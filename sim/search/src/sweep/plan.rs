@@ -12,6 +12,7 @@ use sim::runner::{self, RunError, RunOptions};
 
 use super::failure_id::FailureId;
 use super::failures::FailureKind;
+use super::seeds::SeedSet;
 use super::summary::RunSummary;
 
 /// The runs of a sweep, numbered from 0: by seed, then by case.
@@ -19,8 +20,7 @@ use super::summary::RunSummary;
 pub struct Plan {
     /// The scenario as the user names it. Of several, all files and folders that the user has named.
     pub scenario: String,
-    /// The first and the last seed.
-    pub seeds: (u64, u64),
+    pub seeds: SeedSet,
     /// The variants and options that each seed runs. Those of one scenario are adjacent.
     pub cases: Vec<Case>,
     /// The 1-based index of this shard and the number of shards. Seeds are assigned round-robin.
@@ -65,7 +65,7 @@ pub struct Case {
     pub member: Option<Member>,
     pub scenario: Arc<Scenario>,
     pub variant: Option<String>,
-    /// The values that the matrix sets, by JSON pointer. A secret one is replaced by its position, as in `[hidden] 2`.
+    /// The values that the matrix sets, by setting or JSON pointer. A secret one is replaced by its position, as in `[hidden] 2`.
     pub matrix: Map<String, Value>,
     /// The same as overrides, with their secrets.
     pub cell: Vec<String>,
@@ -97,21 +97,23 @@ impl Case {
     /// Returns the name within its scenario: the variant, followed by the matrix values.
     pub fn name(&self) -> String {
         let mut name = self.variant.clone().unwrap_or_else(|| "(no variant)".to_owned());
-        for (pointer, value) in &self.matrix {
-            name.push_str(&format!(" {pointer}={}", format_value(value)));
+        for (key, value) in &self.matrix {
+            name.push_str(&format!(" {key}={}", format_value(value)));
         }
         name
     }
 }
 
-/// Formats a value as it is written after `--set POINTER=`.
+/// Formats a value as it is written after `--set KEY=`.
 fn format_value(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// An argument of `--matrix` that is not of the form `POINTER=V1,V2`.
+/// An argument of `--matrix` that is not of the form `KEY=V1,V2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected a JSON pointer and its values, such as /topics/0/config/min.insync.replicas=1,2")]
+#[error(
+    "expected a setting or a JSON pointer and its values, such as acks=1,all or /topics/0/partitions=1,3"
+)]
 pub struct InvalidAxis;
 
 /// A run of a sweep that cannot be made.
@@ -124,10 +126,10 @@ pub struct SeedError {
     pub reproduce: String,
 }
 
-/// Parses a matrix axis, `POINTER=V1,V2`. Commas inside brackets, braces and quotes belong to a value.
+/// Parses a matrix axis, `KEY=V1,V2`. Commas inside brackets, braces and quotes belong to a value.
 pub fn parse_axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
-    let (pointer, values) =
-        text.split_once('=').filter(|(p, v)| p.starts_with('/') && !v.is_empty()).ok_or(InvalidAxis)?;
+    let (key, values) =
+        text.split_once('=').filter(|(p, v)| !p.is_empty() && !v.is_empty()).ok_or(InvalidAxis)?;
     let (mut parts, mut depth, mut quoted, mut escaped) = (vec![String::new()], 0_i32, false, false);
     for c in values.chars() {
         match c {
@@ -144,18 +146,18 @@ pub fn parse_axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
         }
         parts.last_mut().expect("the list of values starts with one element").push(c);
     }
-    Ok((pointer.to_owned(), parts))
+    Ok((key.to_owned(), parts))
 }
 
-/// Returns the cells of a matrix, each as a list of pointers and values.
+/// Returns the cells of a matrix, each as a list of keys and values.
 fn product(axes: &[(String, Vec<String>)]) -> Vec<Vec<(String, String)>> {
     let mut cells = vec![Vec::new()];
-    for (pointer, values) in axes {
+    for (key, values) in axes {
         let with = |cell: &Vec<(String, String)>| {
             let cell = cell.clone();
             values
                 .iter()
-                .map(move |v| [cell.clone(), vec![(pointer.clone(), v.clone())]].concat())
+                .map(move |v| [cell.clone(), vec![(key.clone(), v.clone())]].concat())
                 .collect::<Vec<_>>()
         };
         cells = cells.iter().flat_map(with).collect();
@@ -184,7 +186,7 @@ pub fn cases<E>(
     let mut cases = Vec::new();
     for variant in variants {
         for cell in product(axes) {
-            let set: Vec<String> = cell.iter().map(|(pointer, value)| format!("{pointer}={value}")).collect();
+            let set: Vec<String> = cell.iter().map(|(key, value)| format!("{key}={value}")).collect();
             let all = [overrides, &set].concat();
             let scenario = apply(variant.as_deref(), &all)?;
             let mut arguments =
@@ -192,8 +194,8 @@ pub fn cases<E>(
             arguments.push_str(&scenario.secrets.set_options(&all));
             arguments.push_str(extra_arguments);
             arguments.push_str(scenario.allow_flag());
-            let shown = |((pointer, text), (_, axis)): (&(String, String), &(String, Vec<String>))| {
-                (pointer.clone(), shown_value(&scenario, pointer, text, axis))
+            let shown = |((key, text), (_, axis)): (&(String, String), &(String, Vec<String>))| {
+                (key.clone(), shown_value(&scenario, key, text, axis))
             };
             let matrix = cell.iter().zip(axes).map(shown).collect();
             cases.push(Case {
@@ -211,23 +213,13 @@ pub fn cases<E>(
 }
 
 /// Returns one of the values of an axis for reports, in which it must differ from the others.
-fn shown_value(scenario: &Scenario, pointer: &str, text: &str, axis: &[String]) -> Value {
-    let hidden = scenario.secrets.hide_value(pointer, text);
+fn shown_value(scenario: &Scenario, key: &str, text: &str, axis: &[String]) -> Value {
+    let hidden = scenario.secrets.hide_value(key, text);
     if hidden == text {
         return serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
     }
     let position = axis.iter().take_while(|other| *other != text).count() + 1;
     format!("{hidden} {position}").into()
-}
-
-/// Returns how many seeds of an inclusive range a shard has. The shard is given as in [`Plan::shard`].
-pub fn seeds_in_shard((first, last): (u64, u64), (index, parts): (u64, u64)) -> u64 {
-    (last - first).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
-}
-
-/// Returns one of these seeds by its `number`, which is counted from 0.
-pub fn seed_of_shard((first, _): (u64, u64), (index, parts): (u64, u64), number: u64) -> u64 {
-    first + (index - 1) + number * parts
 }
 
 impl Plan {
@@ -256,17 +248,17 @@ impl Plan {
 
     /// Returns the number of runs in all shards together.
     pub fn total_runs(&self) -> u64 {
-        (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_mul(self.cases.len() as u64)
+        self.seeds.count().saturating_mul(self.cases.len() as u64)
     }
 
     /// Returns the number of seeds in this shard.
     pub(crate) fn shard_seeds(&self) -> u64 {
-        seeds_in_shard(self.seeds, self.shard)
+        self.seeds.count_in_shard(self.shard)
     }
 
     /// Returns the number of runs in this shard.
     pub fn len(&self) -> u64 {
-        self.shard_seeds() * self.cases.len() as u64
+        self.shard_seeds().saturating_mul(self.cases.len() as u64)
     }
 
     /// Returns true if this shard has no runs.
@@ -277,12 +269,12 @@ impl Plan {
     /// Returns the seed and the case index of a run of this shard.
     pub fn seed_and_case(&self, number: u64) -> (u64, usize) {
         let cases = self.cases.len() as u64;
-        (seed_of_shard(self.seeds, self.shard, number / cases), (number % cases) as usize)
+        (self.seeds.at_in_shard(self.shard, number / cases), (number % cases) as usize)
     }
 
     /// Returns the index of a run among those of all shards.
     pub(crate) fn global_index(&self, seed: u64, case: usize) -> u64 {
-        (seed - self.seeds.0) * self.cases.len() as u64 + case as u64
+        self.seeds.position(seed).expect("the run is one of the plan") * self.cases.len() as u64 + case as u64
     }
 
     /// Returns the command line that reproduces a run.
@@ -321,7 +313,7 @@ mod tests {
         assert_eq!(fingerprint("/a=1,2"), Ok(vec!["1".to_owned(), "2".to_owned()]));
         assert_eq!(fingerprint("/a=[1,2],{\"b\":3,\"c\":\"x,y\"}").map(|v| v.len()), Ok(2));
         assert_eq!(fingerprint("/a=\"x,y\",z").map(|v| v.len()), Ok(2));
-        assert!(fingerprint("a=1").is_err() && fingerprint("/a").is_err() && fingerprint("/a=").is_err());
+        assert!(fingerprint("=1").is_err() && fingerprint("/a").is_err() && fingerprint("/a=").is_err());
         let axes = [parse_axis("/a=1,2").unwrap(), parse_axis("/b=x,y,z").unwrap()];
         let cells = product(&axes);
         assert_eq!(cells.len(), 6);
@@ -341,7 +333,7 @@ mod tests {
         assert_eq!(cases[3].arguments, " --variant a --set '/limit=2h'");
         let whole = Plan {
             scenario: "t".into(),
-            seeds: (5, 11),
+            seeds: "5..9,12,40".parse().unwrap(),
             cases,
             shard: (1, 1),
             fingerprint: String::new(),

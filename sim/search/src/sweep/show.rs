@@ -179,7 +179,7 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     if totals.runs < info.planned {
         let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
     }
-    let _ = write!(text, ", seeds {}..{}", plan.seeds.0, plan.seeds.1);
+    let _ = write!(text, ", seeds {}", plan.seeds);
     if let (index, shards @ 2..) = plan.shard {
         let _ = write!(text, ", shard {index}/{shards}");
     }

@@ -276,7 +276,7 @@ impl RunSummary {
         let (variant, seed) = (value["variant"].as_str(), number("seed")?);
         let is_same = |case: &Case| case.variant.as_deref() == variant && case.matrix == *matrix;
         let index = cases.find(|index| is_same(&plan.cases[*index]));
-        let case = index.filter(|_| (plan.seeds.0..=plan.seeds.1).contains(&seed)).ok_or_else(|| {
+        let case = index.filter(|_| plan.seeds.position(seed).is_some()).ok_or_else(|| {
             let matrix = Box::new(value["matrix"].clone());
             LineError::NotInPlan { seed, variant: variant.map(str::to_owned), matrix }
         })?;

@@ -291,7 +291,7 @@ mod tests {
         let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
         Plan {
             scenario: "t".into(),
-            seeds: (1, 50),
+            seeds: "1..50".parse().unwrap(),
             cases: cases(&variants(&file, None), &[], &[], "", apply).unwrap(),
             shard: (1, 1),
             fingerprint: "a".into(),

@@ -1,8 +1,26 @@
-//! `--verbose`, `--quiet` and `HIGHWATER_VERBOSE`.
+//! The options that choose what a command with a verdict prints and writes, and `HIGHWATER_VERBOSE`.
 
 use reports::terminal::Verbosity;
 
-/// The options that choose how much a command prints. Its `--json` conflicts with both.
+use crate::cli::ci::CiArgs;
+
+pub const HEADING: &str = "Reports";
+
+/// `--html` follows these in each command, since it names a file for one run and a directory for many.
+#[derive(clap::Args, Debug, Default)]
+#[command(next_help_heading = HEADING)]
+#[group(skip)]
+pub struct ReportArgs {
+    /// Print only a JSON document
+    #[arg(long, conflicts_with_all = ["verbose", "quiet"])]
+    pub json: bool,
+    #[command(flatten)]
+    pub verbosity: VerbosityArgs,
+    #[command(flatten)]
+    pub ci: CiArgs,
+}
+
+/// The options that choose how much a command prints.
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub struct VerbosityArgs {
     /// Print all details; HIGHWATER_VERBOSE=1 does the same

@@ -1,5 +1,7 @@
 //! `highwater explore`: generates and runs a random scenario for each seed.
 
+mod report;
+
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -11,43 +13,31 @@ use reports::Verdict;
 use reports::plain::counted;
 use reports::terminal::{Verbosity, WIDTH};
 
-use super::apache::KafkaArgs;
+use self::report::{Exploration, Reported};
+use super::groups::changes::Edits;
+use super::groups::nodes::KafkaArgs;
+use super::groups::reports::ReportArgs;
+use super::groups::seeds::{ManySeeds, Shard, Stopping, parse_budget};
+use super::input::Input;
 use super::shrink::{KAFKA_BUDGET, Origin, shrink_generated};
-use super::sweep::{DEFAULT_SEEDS, Seeds, parse_budget, parse_seeds, parse_shard};
-use super::verbosity::VerbosityArgs;
-use super::{INTERRUPTED, json};
+use super::{INTERRUPTED, apache, files, json, out, pages};
+use scenario::ScenarioFile;
 use scenario::text::quote_path;
-use search::explore::findings::{self, ExploreError, Finding, Findings, Run};
+use search::explore::findings::{self, Finding, Findings, Run};
 use search::explore::size::LARGE;
-use search::explore::{self, kafka};
+use search::explore::{self, GeneratedScenario, kafka};
 use search::shrink::{Limits, Progress};
-use search::sweep::failures::SeedList;
-use search::sweep::plan::{seed_of_shard, seeds_in_shard};
 use search::sweep::pool::{self, StopReason};
-use search::sweep::show::{MAX_SEED_RANGES, Status};
+use search::sweep::show::{Status, SweepInfo};
 use search::sweep::totals::severity;
 use sim::runner;
 use sim::runner::environment::apache::scope_note;
 use world::ObservedNodes;
 
 /// Options of `highwater explore`.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
+#[command(mut_arg("variant", |arg| arg.hide(true)))]
 pub struct ExploreArgs {
-    /// Range of seeds, inclusive: 1..1000 generates a thousand scenarios
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = DEFAULT_SEEDS)]
-    pub seeds: Seeds,
-    /// Run only every Nth seed: 2/5 is the second of five shards
-    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
-    pub shard: Option<(u64, u64)>,
-    /// Number of parallel runs [default: the number of cores]
-    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
-    pub jobs: usize,
-    /// Start no new run after this much real time, such as 30s, 10m or 2h
-    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
-    pub budget: Option<f64>,
-    /// Write one line of JSON per run, in seed order
-    #[arg(long, value_name = "FILE")]
-    pub jsonl: Option<PathBuf>,
     /// Write each generated scenario to this directory
     #[arg(long, value_name = "DIR", alias = "write")]
     pub out: Option<PathBuf>,
@@ -60,14 +50,48 @@ pub struct ExploreArgs {
     #[arg(long, conflicts_with = "shrink_budget")]
     pub no_shrink: bool,
     #[command(flatten)]
-    pub verbosity: VerbosityArgs,
+    pub edits: Edits,
+    #[command(flatten)]
+    pub seeds: ManySeeds,
+    #[command(flatten)]
+    pub shard: Shard,
+    #[command(flatten)]
+    pub stopping: Stopping,
     #[command(flatten)]
     pub kafka: KafkaArgs,
+    #[command(flatten)]
+    pub reports: ReportArgs,
+    /// Write one line of JSON per run, in seed order; `-` is standard output
+    #[arg(long, value_name = "FILE")]
+    pub jsonl: Option<PathBuf>,
+    /// Write an overview, index.html, and a page for each kind of failure to this directory
+    #[arg(long, value_name = "DIR")]
+    pub html: Option<PathBuf>,
+}
+
+impl ExploreArgs {
+    fn lines_on_stdout(&self) -> bool {
+        self.jsonl.as_deref() == Some(Path::new("-"))
+    }
+
+    fn json_on_stdout(&self) -> bool {
+        self.reports.json || self.lines_on_stdout()
+    }
+
+    /// Prints whole lines for a person, where they do not mix with JSON.
+    fn print(&self, lines: &str) {
+        if self.lines_on_stdout() {
+            out::eprintln(lines.trim_end());
+        } else if !self.reports.json {
+            out::plain(lines);
+        }
+    }
 }
 
 /// Runs and names the scenarios of an exploration, for its kind of nodes.
 #[derive(Clone)]
 struct Explorer {
+    edits: Edits,
     kafka: Option<ObservedNodes>,
     /// The options that select the release, with a leading space.
     arguments: String,
@@ -77,14 +101,62 @@ struct Explorer {
 
 impl Explorer {
     fn new(args: &ExploreArgs) -> Result<Explorer, String> {
+        // The steps that end a run are generated from the scenario, and rely on the form that the generator gave it.
+        if args.edits.variant.is_some() || args.edits.overrides.iter().any(|change| change.starts_with('/')) {
+            return Err(
+                "error: each seed has another scenario, so no variant or JSON pointer fits them all\n  \
+                        = help: name a setting, as in --set num.replica.fetchers=2"
+                    .to_owned(),
+            );
+        }
+
         let kafka = args.kafka.only_release()?;
-        Ok(Explorer { kafka, arguments: args.kafka.arguments(), dir: args.out.clone().unwrap_or_default() })
+        Ok(Explorer {
+            edits: args.edits.clone(),
+            kafka,
+            arguments: args.kafka.arguments(),
+            dir: args.out.clone().unwrap_or_default(),
+        })
     }
 
-    fn run(&self, seed: u64) -> Result<Run, ExploreError> {
-        let Some(nodes) = &self.kafka else { return findings::run(seed) };
-        let again = format!("highwater explore --seeds {seed}..{seed}{}", self.arguments);
-        findings::run_generated(kafka::generate(seed, nodes), seed, again)
+    fn run(&self, seed: u64) -> Result<Run, String> {
+        if !self.needs_files() {
+            return findings::run(seed).map_err(|error| error.to_string());
+        }
+
+        let mut generated =
+            self.kafka.as_ref().map_or_else(|| explore::generate(seed), |nodes| kafka::generate(seed, nodes));
+        if !self.edits.is_empty() {
+            self.edit(seed, &mut generated).map_err(|error| {
+                format!("{error}\n  = note: this is the scenario of seed {seed}, which --seeds can leave out")
+            })?;
+        }
+
+        let edits = self.edits.arguments(&generated.scenario);
+        let again = format!("highwater explore --seed {seed}{edits}{}", self.arguments);
+        findings::run_generated(generated, seed, again).map_err(|error| error.to_string())
+    }
+
+    fn edit(&self, seed: u64, generated: &mut GeneratedScenario) -> Result<(), String> {
+        let file = self.parse(seed, search::shrink::write::text(&generated.document))?;
+        let input = Input::of_scenario(&self.path(seed), file).map_err(|error| error.message)?;
+        let (scenario, overrides) = self.edits.apply_to(&input)?;
+        apache::check(&scenario, &input.file).map_err(|error| error.message)?;
+
+        generated.document = input.file.document(None, &overrides).map_err(|error| error.to_string())?;
+        generated.scenario = scenario;
+        Ok(())
+    }
+
+    fn parse(&self, seed: u64, text: String) -> Result<ScenarioFile, String> {
+        scenario::parse_generated_on(&self.path(seed), text, self.kafka.as_ref())
+            .map_err(|error| error.to_string())
+    }
+
+    /// Returns true if a run cannot be repeated by its name. The last steps of a scenario depend on its run, and a name
+    /// stands for those of the unchanged scenario on the core.
+    fn needs_files(&self) -> bool {
+        self.kafka.is_some() || !self.edits.is_empty()
     }
 
     fn name(&self, seed: u64) -> String {
@@ -95,10 +167,9 @@ impl Explorer {
         self.dir.join(self.name(seed) + ".json")
     }
 
-    /// Returns the command that repeats a failed run. On Apache Kafka it needs a file: to find a scenario's last steps
-    /// from its name would take a second run.
+    /// Returns the command that repeats a failed run.
     fn reproduce(&self, seed: u64) -> String {
-        if self.kafka.is_some() { self.command(&self.path(seed), seed) } else { findings::reproduce(seed) }
+        if self.needs_files() { self.command(&self.path(seed), seed) } else { findings::reproduce(seed) }
     }
 
     fn command(&self, path: &Path, seed: u64) -> String {
@@ -127,81 +198,110 @@ struct Totals {
 }
 
 /// Generates and runs scenarios. On ^C, reports the results so far.
-pub fn explore(args: &ExploreArgs) -> Result<u8, String> {
-    let explorer = Explorer::new(args)?;
-    let mut out = Outputs::open(args)?;
+pub fn explore(args: &ExploreArgs) -> u8 {
+    let code = Explorer::new(args).and_then(|explorer| {
+        let (totals, info) = run_all(args, &explorer)?;
+        publish(args, &explorer, &totals, info)?;
+        Ok(if info.ended == StopReason::Interrupted { INTERRUPTED } else { totals.worst().exit_code() })
+    });
+    code.unwrap_or_else(|error| {
+        args.reports.ci.report_error(Path::new("explore"), &error, args.json_on_stdout())
+    })
+}
+
+fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo), String> {
+    let mut outputs = Outputs::open(args)?;
 
     let worker = explorer.clone();
-    let seeds = args.seeds.bounds();
-    let shard = args.shard.unwrap_or((1, 1));
-    let count = seeds_in_shard(seeds, shard);
+    let seeds = args.seeds.or_default();
+    let shard = args.shard.or_whole();
+    let planned = seeds.count_in_shard(shard);
+    let run_one = move |number| worker.run(seeds.at_in_shard(shard, number));
 
     let elapsed = runner::stopwatch();
     let mut totals = Totals::default();
     let mut failed = None;
-    let ended = pool::run(
-        count,
-        move |number| worker.run(seed_of_shard(seeds, shard, number)),
-        args.jobs,
-        args.budget,
-        |run| {
-            totals.add(&run);
-            match out.write_run(&explorer, &run) {
-                Ok(()) => ControlFlow::Continue(()),
-                Err(why) => {
-                    failed = Some(why);
-                    ControlFlow::Break(())
-                }
-            }
-        },
-    );
-    failed.map_or(Ok(()), Err)?;
-    let ended = ended.map_err(|error| error.to_string())?;
-
-    // Outages on Apache Kafka have no causes.
-    let outages = if explorer.kafka.is_none() { totals.outages() } else { String::new() };
-    let statistics = outages + &totals.statistics(count, elapsed());
-    let findings = totals.findings.all();
-    for (cause, found) in &findings {
-        let shrunk = shrink_finding(args, &explorer, found, findings.len());
-        if args.verbosity.quiet {
-            super::print(&format!("{}\n", explorer.reproduce(found.first.seed)));
-        } else {
-            super::print(&format!("{}{shrunk}\n", describe_finding(&explorer, cause, found)));
+    let ended = pool::run(planned, run_one, args.seeds.threads(), args.seeds.budget, |run| {
+        totals.add(&run);
+        if let Err(error) = outputs.write_run(explorer, &run) {
+            failed = Some(error);
         }
+        let should_stop = failed.is_some() || args.stopping.fail_fast && run.cause.is_some();
+        if should_stop || out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    failed.map_or(Ok(()), Err)?;
+
+    let ended = match ended.map_err(|error| error.to_string())? {
+        StopReason::Stopped if out::closed() => StopReason::OutputClosed,
+        ended => ended,
+    };
+    Ok((totals, SweepInfo { planned, ended, search: true, wall_seconds: elapsed() }))
+}
+
+/// Shrinks and prints each finding, and then prints and writes the reports.
+fn publish(args: &ExploreArgs, explorer: &Explorer, totals: &Totals, info: SweepInfo) -> Result<(), String> {
+    let verbosity = args.reports.verbosity.level();
+    let findings = totals.findings.all();
+    let mut exploration = Exploration { explorer, totals, info, findings: Vec::new() };
+    for &(cause, found) in &findings {
+        let (shrunk, shrinking) = shrink_finding(args, explorer, found, findings.len());
+        let page = match &args.html {
+            Some(dir) if !pool::interrupted() => report::write_page(dir, explorer, found)?,
+            _ => None,
+        };
+
+        let finding =
+            Reported { cause, found, reproduce: explorer.reproduce(found.first.seed), shrunk, page };
+        match verbosity {
+            Verbosity::Quiet => args.print(&format!("{}\n", finding.reproduce)),
+            _ => args.print(&format!("{}{shrinking}\n", describe_finding(&finding))),
+        }
+        exploration.findings.push(finding);
     }
-    if args.verbosity.level() == Verbosity::Verbose {
-        super::print(&statistics);
+
+    if verbosity == Verbosity::Verbose {
+        // Outages on Apache Kafka have no causes.
+        let outages = if explorer.kafka.is_none() { totals.outages() } else { String::new() };
+        args.print(&(outages + &totals.statistics(info.planned, info.wall_seconds)));
     }
-    if let Some(note) = scope_note(explorer.kafka.as_ref(), &[]) {
-        super::print(&format!("{note}\n"));
+    let index = args.html.as_deref().map(|dir| exploration.overview().save(dir)).transpose()?;
+    if let Some(index) = index.filter(|_| verbosity != Verbosity::Quiet) {
+        args.print(&format!("overview: {}\n", index.display()));
     }
-    super::print(&totals.footer(count, ended));
-    match ended {
-        StopReason::Interrupted => Ok(INTERRUPTED),
-        _ => Ok(totals.worst().exit_code()),
+    for line in totals.scope(explorer, info.ended) {
+        args.print(&format!("{line}\n"));
     }
+    args.print(&format!("{}  {}\n", totals.status(info.ended).word(), totals.result(info.planned)));
+
+    if args.reports.json {
+        out::json(&format!("{}\n", exploration.json(args)));
+    }
+    args.reports.ci.write(&[exploration.suite()], args.json_on_stdout())
 }
 
 /// Describes a finding, with the command that reproduces it.
-fn describe_finding(explorer: &Explorer, cause: &str, found: &Finding) -> String {
-    let mut page = String::new();
-    let seeds = SeedList::from_iter(found.seeds.iter().copied()).describe(MAX_SEED_RANGES);
-    let _ = writeln!(page, "{seeds}: {}", found.first.verdict.name());
-    for text in [cause, &found.first.reason] {
+fn describe_finding(finding: &Reported<'_>) -> String {
+    let first = &finding.found.first;
+    let mut page = format!("{}: {}\n", finding.seeds(), first.verdict.name());
+    for text in [finding.cause, &first.reason] {
         for line in textwrap::wrap(text, WIDTH - 2) {
             let _ = writeln!(page, "  {line}");
         }
     }
-    let _ = writeln!(page, "  {}", explorer.reproduce(found.first.seed));
+    let _ = writeln!(page, "  {}", finding.reproduce);
     page
 }
 
-/// Shrinks a finding within its share of the budget and describes the result. `findings` is their total
-/// number.
-fn shrink_finding(args: &ExploreArgs, explorer: &Explorer, found: &Finding, findings: usize) -> String {
+/// Shrinks a finding within its share of the budget. Returns the file, if one was written, and a description of the
+/// result. `findings` is their total number.
+fn shrink_finding(
+    args: &ExploreArgs,
+    explorer: &Explorer,
+    found: &Finding,
+    findings: usize,
+) -> (Option<PathBuf>, String) {
     if args.no_shrink || pool::interrupted() {
-        return String::new();
+        return (None, String::new());
     }
     let seed = found.first.seed;
     let origin = Origin {
@@ -214,16 +314,19 @@ fn shrink_finding(args: &ExploreArgs, explorer: &Explorer, found: &Finding, find
     };
 
     let path = explorer.dir.join(explorer.name(seed) + "-shrunk.json");
-    let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.jobs };
+    let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.seeds.threads() };
     match shrink_generated(&origin, &path, limits) {
-        Ok(Progress { steps, nodes, clients, .. }) => format!(
-            "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  {}\n",
-            explorer.command(&path, seed)
-        ),
-        Err(error) => format!(
-            "  not shrunk: {}\n",
-            error.lines().next().unwrap_or_default().trim_start_matches("error: ")
-        ),
+        Ok(Progress { steps, nodes, clients, .. }) => {
+            let command = explorer.command(&path, seed);
+            (
+                Some(path),
+                format!("  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  {command}\n"),
+            )
+        }
+        Err(error) => {
+            let reason = error.lines().next().unwrap_or_default().trim_start_matches("error: ");
+            (None, format!("  not shrunk: {reason}\n"))
+        }
     }
 }
 
@@ -300,60 +403,79 @@ impl Totals {
         page
     }
 
-    /// Returns what the verdict does not cover, and the verdict as the last line.
-    fn footer(&self, planned: u64, ended: StopReason) -> String {
-        let mut page = String::new();
+    fn count(&self, verdict: Verdict) -> u64 {
+        self.verdicts.get(&verdict).copied().unwrap_or(0)
+    }
+
+    fn status(&self, ended: StopReason) -> Status {
+        Status::of(self.worst(), ended, self.runs == 0)
+    }
+
+    /// Returns what the verdict does not cover.
+    fn scope(&self, explorer: &Explorer, ended: StopReason) -> Vec<String> {
+        let mut lines = Vec::from_iter(scope_note(explorer.kafka.as_ref(), &[]));
         if self.exempted > 0 {
-            let _ = writeln!(
-                page,
-                "{} had a loss, anomaly or stall that Kafka allows",
-                counted(self.exempted, "scenario")
-            );
+            let scenarios = counted(self.exempted, "scenario");
+            lines.push(format!("{scenarios} had a loss, anomaly or stall that Kafka allows"));
         }
         if ended == StopReason::OutOfTime {
-            let _ = writeln!(page, "stopped early: the time budget (--budget) ran out");
+            lines.push("stopped early: the time budget (--budget) ran out".to_owned());
         }
+        lines
+    }
+
+    /// Returns the text beside the verdict.
+    fn result(&self, planned: u64) -> String {
         let scenarios = counted(self.runs, "scenario");
-        let mut result = match self.runs - self.verdicts.get(&Verdict::Pass).unwrap_or(&0) {
+        let mut result = match self.runs - self.count(Verdict::Pass) {
             0 => format!("{scenarios} passed"),
             failed => format!("{failed} of {scenarios} failed"),
         };
         if self.runs < planned {
             let _ = write!(result, ", {} not run", planned - self.runs);
         }
-        let _ = writeln!(page, "{}  {result}", Status::of(self.worst(), ended, self.runs == 0).word());
-        page
+        result
     }
 }
 
 /// The destinations of `--jsonl` and `--out`.
 struct Outputs {
     lines: Option<(PathBuf, BufWriter<File>)>,
+    lines_on_stdout: bool,
     saves_all: bool,
 }
 
 impl Outputs {
     fn open(args: &ExploreArgs) -> Result<Outputs, String> {
+        super::sweep::check_one_stdout(args.reports.json, args.lines_on_stdout())?;
         if let Some(dir) = &args.out {
             std::fs::create_dir_all(dir).map_err(|e| cannot_write(dir, &e))?;
         }
-        let lines = match &args.jsonl {
+        args.html.as_deref().map_or(Ok(()), pages::prepare)?;
+        let [junit, sarif] = args.reports.ci.files();
+        files::check(&[], &[("--jsonl", args.jsonl.as_ref()), junit, sarif])?;
+
+        let lines = match args.jsonl.as_ref().filter(|_| !args.lines_on_stdout()) {
             Some(path) => {
                 Some((path.clone(), BufWriter::new(File::create(path).map_err(|e| cannot_write(path, &e))?)))
             }
             None => None,
         };
-        Ok(Outputs { lines, saves_all: args.out.is_some() })
+        Ok(Outputs { lines, lines_on_stdout: args.lines_on_stdout(), saves_all: args.out.is_some() })
     }
 
     fn write_run(&mut self, explorer: &Explorer, run: &Run) -> Result<(), String> {
         let seed = run.summary.seed;
-        if self.saves_all || explorer.kafka.is_some() && run.cause.is_some() {
+        if self.saves_all || explorer.needs_files() && run.cause.is_some() {
             let path = explorer.path(seed);
             super::write::scenario(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
         }
-        let Some((path, lines)) = &mut self.lines else { return Ok(()) };
+
         let line = json::to_line(&json::ExploreRun::new(run, explorer.reproduce(seed)));
+        if self.lines_on_stdout {
+            out::json(&format!("{line}\n"));
+        }
+        let Some((path, lines)) = &mut self.lines else { return Ok(()) };
         let line = reports::plain::escape_workflow_commands_in_json(&line);
         writeln!(lines, "{line}").and_then(|()| lines.flush()).map_err(|e| cannot_write(path, &e))
     }
@@ -389,21 +511,10 @@ mod tests {
             seeds: vec![7],
         };
         let dir = tempfile::tempdir().unwrap();
-        let (seeds, out) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
-        let args = ExploreArgs {
-            seeds,
-            shard: None,
-            jobs: 1,
-            budget: None,
-            jsonl: None,
-            out,
-            shrink_budget: 600.0,
-            no_shrink: false,
-            verbosity: VerbosityArgs::default(),
-            kafka: KafkaArgs::default(),
-        };
+        let args =
+            ExploreArgs { out: Some(dir.path().to_owned()), shrink_budget: 600.0, ..ExploreArgs::default() };
         let explorer = Explorer::new(&args).unwrap();
-        let output = shrink_finding(&args, &explorer, &found, 1);
+        let (_, output) = shrink_finding(&args, &explorer, &found, 1);
         assert!(
             output.contains("clients: 0") && output.contains("explore-7-shrunk.json --seed 7"),
             "{output}"
@@ -412,6 +523,9 @@ mod tests {
         let again =
             attempt(&serde_json::from_slice(&small).unwrap(), &Target::of_seed(7), None).unwrap().report;
         assert!(again.verdict == report.verdict && again.verdict != Verdict::Pass);
-        assert_eq!(shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &explorer, &found, 1), "");
+        assert_eq!(
+            shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &explorer, &found, 1),
+            (None, String::new())
+        );
     }
 }

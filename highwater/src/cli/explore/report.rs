@@ -1,0 +1,151 @@
+//! The results of `highwater explore` as JSON, as a suite for CI systems, and as pages.
+
+use std::path::{Path, PathBuf};
+
+use reports::Verdict;
+use reports::ci::{Case, Failure, Outcome, Suite};
+use search::explore::findings::Finding;
+use search::sweep::failures::SeedList;
+use search::sweep::show::{MAX_SEED_RANGES, SweepInfo};
+use serde_json::{Map, Value, json};
+use sim::runner::{self, RunError, RunOptions};
+
+use super::{ExploreArgs, Explorer, Totals};
+use crate::cli::overview::{self, Group, Overview};
+use crate::cli::{film, sweep};
+
+/// One kind of failure, with the files that were written for its first run.
+pub(super) struct Reported<'a> {
+    pub cause: &'a str,
+    pub found: &'a Finding,
+    pub reproduce: String,
+    pub shrunk: Option<PathBuf>,
+    pub page: Option<PathBuf>,
+}
+
+/// An exploration that has ended.
+pub(super) struct Exploration<'a> {
+    pub explorer: &'a Explorer,
+    pub totals: &'a Totals,
+    pub info: SweepInfo,
+    pub findings: Vec<Reported<'a>>,
+}
+
+impl Reported<'_> {
+    /// Returns a text such as `seeds 5, 8`.
+    pub fn seeds(&self) -> String {
+        SeedList::from_iter(self.found.seeds.iter().copied()).describe(MAX_SEED_RANGES)
+    }
+}
+
+impl Exploration<'_> {
+    /// Returns the document of `--json`. A key that a sweep has too means the same here.
+    pub fn json(&self, args: &ExploreArgs) -> Value {
+        let shown = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let findings = self.findings.iter().map(|finding| {
+            json!({
+                "verdict": finding.found.first.verdict.name(),
+                "cause": finding.cause,
+                "why": finding.found.first.reason,
+                "seeds": finding.found.seeds,
+                "reproduce": finding.reproduce,
+                "shrunk": shown(&finding.shrunk),
+                "page": shown(&finding.page),
+            })
+        });
+        let verdicts =
+            Verdict::ALL.map(|verdict| (verdict.name().to_owned(), Value::from(self.totals.count(verdict))));
+
+        let mut document = Value::Object(sweep::seed_keys(
+            self.info.planned,
+            &args.seeds.or_default(),
+            args.shard.or_whole(),
+        ));
+        document["done"] = self.totals.runs.into();
+        document["ended"] = search::sweep::json::ended(self.info.ended).into();
+        document["verdicts"] = Value::Object(Map::from_iter(verdicts));
+        document["findings"] = findings.collect();
+        document
+    }
+
+    /// Returns a case for each kind of failure, or else one for all runs.
+    pub fn suite(&self) -> Suite {
+        let case = |name: &str, outcome| Case { name: name.to_owned(), seconds: 0.0, line: 1, outcome };
+        let failed =
+            |finding: &Reported<'_>| case(finding.cause, Outcome::Failed(vec![self.failure(finding)]));
+
+        let mut cases: Vec<Case> = self.findings.iter().map(failed).collect();
+        if cases.is_empty() {
+            let outcome = match self.totals.runs {
+                0 => Outcome::Skipped("no scenario was run".to_owned()),
+                _ => Outcome::Passed,
+            };
+            cases.push(case("generated scenarios", outcome));
+        }
+        Suite {
+            name: "explore".to_owned(),
+            file: "explore".to_owned(),
+            seconds: self.info.wall_seconds,
+            summary: Some(self.totals.result(self.info.planned)),
+            cases,
+        }
+    }
+
+    fn failure(&self, finding: &Reported<'_>) -> Failure {
+        let first = &finding.found.first;
+        let page = finding.page.as_ref().map_or(String::new(), |page| format!("\nPage: {}", page.display()));
+        Failure {
+            rule: first.verdict.name().to_owned(),
+            error: matches!(first.verdict, Verdict::Crash | Verdict::Nondeterministic),
+            file: Some(self.explorer.path(first.seed).display().to_string()),
+            line: 1,
+            message: format!("{}: {}", finding.seeds(), finding.cause),
+            detail: format!("{}{page}", first.reason),
+            reproduce: finding.reproduce.clone(),
+        }
+    }
+
+    pub fn overview(&self) -> Overview {
+        let group = |finding: &Reported<'_>| Group {
+            title: finding.cause.to_owned(),
+            affected: vec![finding.seeds()],
+            paragraphs: vec![finding.found.first.reason.clone()],
+            runs: vec![overview::Run {
+                name: format!("seed {}", finding.found.first.seed),
+                page: finding.page.clone(),
+                command: finding.reproduce.clone(),
+            }],
+        };
+        Overview {
+            title: "Generated scenarios".to_owned(),
+            status: self.totals.status(self.info.ended),
+            result: self.totals.result(self.info.planned),
+            scope: self.totals.scope(self.explorer, self.info.ended),
+            groups: self.findings.iter().map(group).collect(),
+            grids: Vec::new(),
+        }
+    }
+}
+
+/// Repeats the first run of a finding, and writes its page. A run that stops on an assertion has none.
+pub(super) fn write_page(
+    dir: &Path,
+    explorer: &Explorer,
+    found: &Finding,
+) -> Result<Option<PathBuf>, String> {
+    let seed = found.first.seed;
+    let scenario =
+        explorer.parse(seed, found.text.clone())?.variant(None).map_err(|error| error.to_string())?;
+
+    let options = RunOptions { film: true, reproduce: explorer.reproduce(seed), ..RunOptions::of_seed(seed) };
+    let run_error = |error: RunError| format!("error: seed {seed}: {error}");
+    let mut outcome = match runner::run(&scenario, &options) {
+        Err(RunError::Crash(_)) => return Ok(None),
+        outcome => outcome.map_err(run_error)?,
+    };
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
+
+    let path = dir.join(explorer.name(seed) + ".html");
+    film::save(&path, crate::film::render_page(&scenario, &found.text, &[], &mut outcome)?.as_bytes())?;
+    Ok(Some(path))
+}
