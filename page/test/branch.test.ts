@@ -35,7 +35,7 @@ test("step times match the timeline to the microsecond", () => {
 });
 
 test("a branch inserts the fault and keeps the times of later steps", () => {
-  const { steps, finally: end } = branch(killed, 12.5e6, "broker-2", "dies");
+  const { steps, what_if, invariants, finally: end } = branch(killed, 12.5e6, "broker-2", "dies");
   assert.deepEqual(steps.slice(0, 4), scenarioOf(killed.lab).steps.slice(0, 4));
   assert.deepEqual(steps.slice(4), [
     { wait: "2490425us" },
@@ -45,7 +45,8 @@ test("a branch inserts the fault and keeps the times of later steps", () => {
     { wait: "8195474us" },
     { stop: "shop" },
   ]);
-  assert.deepEqual(end, { restore: true });
+  assert.deepEqual(end, { violations: [], restore: true });
+  assert.deepEqual([what_if, invariants], [true, scenarioOf(killed.lab).invariants]);
 });
 
 test("redirecting a kill also redirects the restart", () => {
@@ -127,6 +128,12 @@ test("the effective scenario includes the variant and overrides", () => {
   assert.deepEqual(executed("v", ["/about=x=y"]), { steps: [{ wait: "9s" }, { kill: "broker-1" }], about: "x=y" });
 });
 
+test("a setting that is given by its name comes from the changed text", () => {
+  const changed = { cluster: { config: { "num.partitions": 3 } }, steps: [{ wait: "1s" }] };
+  const lab = { text: "{}", variant: null, settings: ["num.partitions=3"], changedText: JSON.stringify(changed) };
+  assert.deepEqual(scenarioOf(lab), changed);
+});
+
 test("every lab round-trips, and parses with random comments and trailing commas", () => {
   let seed = 7;
   const random = (bound: number) => {
@@ -195,7 +202,7 @@ test("homework records seed, digest and answers, and remains a valid scenario", 
   assert.equal(readHomework("mine.json", '{"steps": []}').digest, null);
 });
 
-test("a branch keeps the name of an intercept, and lets it stay unfired", () => {
+test("a branch keeps the name of an intercept", () => {
   const scenario = scenarioOf(killed.lab);
   const hold = { api: "Produce", do: "hold" };
   const steps = [scenario.steps[0], { intercept: hold, as: "late" }, { release: "late" }];
@@ -206,7 +213,7 @@ test("a branch keeps the name of an intercept, and lets it stay unfired", () => 
     steps: [killed.steps[0], instant("intercept"), instant("release")],
   };
   assert.deepEqual(branch(run, 5e6, "broker-2", "dies").steps.slice(3, 5), [
-    { intercept: { ...hold, optional: true }, as: "late" },
+    { intercept: hold, as: "late" },
     { release: "late" },
   ]);
 });

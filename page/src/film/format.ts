@@ -55,6 +55,7 @@ export interface Film extends FilmDetails {
     readonly variant?: string | null;
     readonly seed: number;
     readonly set?: readonly string[];
+    readonly changed_text?: string;
     readonly text: string;
   };
   /** Present only if the nodes were Apache Kafka. */

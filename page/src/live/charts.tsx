@@ -16,7 +16,7 @@ const LAG_STYLES = ["blue", "purple dashed", "ink dotted"];
 /** A longer time without a sample is left blank, in seconds. */
 const MAX_GAP = 3;
 
-const formatRate = (rate: number) => (rate < 9.95 ? `${Number(rate.toFixed(1))}` : formatCount(Math.round(rate)));
+const formatRate = (rate: number) => (rate < 9.95 ? `${Number(rate.toPrecision(2))}` : formatCount(Math.round(rate)));
 
 export function Charts() {
   const lags = [...(samples.value.at(-1)?.lags ?? [])];

@@ -112,6 +112,8 @@ export interface Lab {
   /** A string, because a JavaScript number cannot hold all 64-bit seeds. */
   readonly seed: string;
   readonly settings: readonly string[];
+  /** The text with the variant and the settings applied, if a setting is given by its name. */
+  readonly changedText?: string;
   readonly text: string;
 }
 

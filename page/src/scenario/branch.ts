@@ -2,7 +2,7 @@
  * Builds what-if scenarios: a run's scenario with a different action from some time on.
  *
  * Until then, the new run equals the old one. Afterwards, the lab's actions repeat at their original times, so every
- * difference is caused by the change. Later expectations could only fail the new run, so they become waits.
+ * difference is caused by the change. Later expectations would end at other times, so they become waits.
  */
 
 import { statusAt } from "../run/replica-state.ts";
@@ -78,8 +78,8 @@ export function createBranch(
     ...first,
     marked,
     ...padAndMergeWaits(rest, replaced === undefined ? MIN_TIME_AFTER_CHANGE : 0),
-  ].map(withOptionalIntercept);
-  return { scenario: withoutChecks({ ...scenario, steps }), at: when };
+  ];
+  return { scenario: asWhatIf({ ...scenario, steps }), at: when };
 }
 
 /**
@@ -98,8 +98,8 @@ export function createReplay(run: Run, marks: readonly string[]): Scenario {
   const steps = [
     ...marks.map((words) => ({ wait: "1us", label: `${WHAT_IF_PREFIX}${words}` })),
     ...padAndMergeWaits(replaySteps(statuses, { words: "" }, undefined, all), 0),
-  ].map(withOptionalIntercept);
-  return withoutChecks({ ...scenario, steps });
+  ];
+  return asWhatIf({ ...scenario, steps });
 }
 
 /** Returns the scenario that does what a run did until `at`, or until the end of the step that cannot be cut there. */
@@ -118,12 +118,17 @@ export function scenarioUntil(run: Run, at: Micros): Scenario {
   return { ...scenario, steps: [...stepsBefore(scenario, timedSteps, next), ...rest].map(withOptionalIntercept) };
 }
 
-/** Removes the invariants and the final checks, which describe the original run as its expectations do. */
-function withoutChecks({ invariants: _, ...scenario }: Scenario): Scenario {
-  return { ...scenario, finally: finallyForBranch(scenario.finally) };
+/**
+ * Marks a scenario, so that the simulator sets its expectations aside as `--what-if` does. The cluster is restored at the
+ * end, since nothing else undoes an added fault.
+ */
+function asWhatIf(scenario: Scenario): Scenario {
+  // A final expectation may use a name from `as`, which the replayed steps no longer bind.
+  const { expect: _, ...end } = (scenario.finally ?? {}) as JsonObject;
+  return { ...scenario, what_if: true, finally: { ...end, restore: true } };
 }
 
-/** Lets an intercept stay unfired, since the action may prevent the request that it waits for. */
+/** Lets an intercept stay unfired, since free play may never cause the request that it waits for. */
 function withOptionalIntercept(step: Step): Step {
   return "intercept" in step ? { ...step, intercept: { ...(step.intercept as JsonObject), optional: true } } : step;
 }
@@ -278,12 +283,4 @@ function waitStep(time: Micros): Step {
 function waitDuration({ wait }: Step): Micros {
   const [, number, unit] = /^(\d+)(s|ms|us)$/.exec(String(wait)) ?? [];
   return number === undefined ? 0 : Number(number) * { s: 1e6, ms: 1e3, us: 1 }[unit as "s" | "ms" | "us"];
-}
-
-/**
- * Drops the final expectations, which applied to the original run, and restores the cluster before the final checks.
- */
-function finallyForBranch(end: Json | undefined): JsonObject {
-  const { within } = (end ?? {}) as JsonObject;
-  return within === undefined ? { restore: true } : { restore: true, within };
 }

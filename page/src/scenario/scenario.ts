@@ -24,7 +24,12 @@ export function readScenario(text: string): Scenario {
 }
 
 /** Returns the effective scenario, with the variant and the `--set` overrides applied. */
-export function scenarioOf(lab: Pick<Lab, "text" | "variant" | "settings">): Scenario {
+export function scenarioOf(lab: Pick<Lab, "text" | "variant" | "settings" | "changedText">): Scenario {
+  if (lab.changedText !== undefined) {
+    const { variants: _, ...changed } = readScenario(lab.changedText);
+    const mark: JsonObject = lab.settings.includes("/what_if=true") ? { what_if: true } : {};
+    return { ...changed, ...mark, steps: stepsFor(stepsIn(changed.steps), lab.variant) };
+  }
   const { variants, ...file } = readScenario(lab.text);
   const chosen = lab.variant !== null && isJsonObject(variants) ? variants[lab.variant] : undefined;
   let scenario: JsonObject = file;

@@ -95,8 +95,8 @@ export function withSwitch(run: Run, key: string, value: string): Scenario {
   // Earlier switches stay in the list of changes, unless this one overrides them.
   const isKept = (mark: string) => /^[a-z.]+=\w+$/.test(mark) && !(mark.split("=")[0] in changed);
   const marks = [...whatIfLabels(before).filter(isKept), ...Object.entries(changed).map((entry) => entry.join("="))];
-  const { steps, finally: end } = createReplay(run, marks);
-  return { ...switched, steps, finally: end };
+  const { steps, what_if, finally: end } = createReplay(run, marks);
+  return { ...switched, steps, what_if, finally: end };
 }
 
 /** Replaces the `config` of each client of a kind, or of each topic. `inherited` is that of the topic's cluster. */

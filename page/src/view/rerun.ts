@@ -82,7 +82,7 @@ export function branch(from: Run, action: WhatIfAction): Promise<void> {
 
 /** True, and says so, for a recording whose scenario would run with all passwords alike. */
 export function lacksPasswords({ lab }: Run): boolean {
-  if (!lab.text.includes("[hidden]")) return false;
+  if (!(lab.changedText ?? lab.text).includes("[hidden]")) return false;
   const text = "A recording holds no passwords, so it cannot be changed. Choose its lab or file in the tab Scenario.";
   runError.value = { kind: "refused", error: { text, shown: text } };
   return true;

@@ -58,6 +58,14 @@ export function WhatIfAsFile({ run }: { run: Run }) {
 }
 
 function Instructions({ run, name }: { run: Run; name: string }) {
+  if (run.reproduce.startsWith("scenario.seed(")) {
+    return (
+      <div class="stack" role="status">
+        <p>Saved {name}.json. Load it in your test, add the same functions, and run it:</p>
+        <pre>{`Scenario::from_file("${name}.json")?.seed(${run.lab.seed})`}</pre>
+      </div>
+    );
+  }
   const flag = hasProgram(run) ? " --allow-programs" : "";
   return (
     <div class="stack" role="status">

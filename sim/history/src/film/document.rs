@@ -229,6 +229,9 @@ impl Film {
 
 fn scenario_of(metadata: &FilmMetadata<'_>) -> format::Scenario {
     let FilmMetadata { scenario, text, set, report, .. } = *metadata;
+    // A reader can follow a pointer, but does not know what a setting's name applies to.
+    let has_name = set.iter().any(|change| !change.starts_with('/'));
+    let changed = has_name.then(|| scenario.json_with_changes(&[])).flatten();
     format::Scenario {
         name: scenario.name.clone(),
         title: scenario.title.clone(),
@@ -237,6 +240,7 @@ fn scenario_of(metadata: &FilmMetadata<'_>) -> format::Scenario {
         seed: report.seed,
         set: set.iter().map(|change| scenario.secrets.hide(change).into_owned()).collect(),
         text: scenario.secrets.hide(text).into_owned(),
+        changed_text: changed.map(|json| scenario.secrets.hide(&json.to_string()).into_owned()),
         targets_coordinator: scenario.steps.iter().any(targets_coordinator),
     }
 }

@@ -139,6 +139,9 @@ pub struct Scenario {
     pub set: Vec<String>,
     #[serde(skip_deserializing)]
     pub text: String,
+    /// The file with its variant and `set` applied, if `set` has a setting by its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changed_text: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub targets_coordinator: bool,
 }
