@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use super::input::Input;
 use crate::{builtin, source};
 
 /// Folders of `scenarios/` with their headings, in the order of the list.
@@ -33,11 +34,18 @@ const OTHERS: &str = "List the rest:   highwater scenarios --all   (variants, le
 /// The width of the column of names.
 const NAME_WIDTH: usize = 22;
 
-/// Prints the file of a scenario.
+/// Prints the file of a scenario. That of a record has the record's changes.
 pub fn show(name: &str) -> u8 {
-    match source::by_name(name) {
-        Some((_, text)) => super::print(&text),
-        None => super::usage_error(&super::unknown_scenario(Path::new(name))),
+    if let Some((_, text)) = source::by_name(name) {
+        return super::print(&text);
+    }
+
+    match Input::plain(Path::new(name)).and_then(|input| input.flattened(None, &[])) {
+        Ok(file) => {
+            super::out::plain(&file.text);
+            0
+        }
+        Err(error) => super::usage_error(&error),
     }
 }
 

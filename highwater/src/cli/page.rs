@@ -8,6 +8,7 @@ use super::groups::changes::{Changes, warn_of_overrides};
 use super::groups::nodes::KafkaArgs;
 use super::groups::seeds::OneSeed;
 use super::input::Input;
+use super::replay::Repetition;
 use super::{apache, files, film, out};
 use reports::Verdict;
 use scenario::text::quote_path;
@@ -186,6 +187,12 @@ fn record_film(input: &Input, changes: &Changes, runs: &PageRuns) -> Result<Reco
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;
+    Repetition::of(input, &scenario, &overrides, seed).judge(
+        input,
+        &scenario,
+        &runs.kafka.arguments(),
+        &mut outcome,
+    );
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
 
     let film = film::text(&scenario, &file.text, &overrides, &outcome)?;

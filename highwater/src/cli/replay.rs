@@ -31,6 +31,25 @@ pub enum Repetition {
 }
 
 impl Repetition {
+    /// Says on standard error if another build has recorded the run. `overrides` are all that `scenario` has.
+    pub fn of(input: &Input, scenario: &Scenario, overrides: &[String], seed: u64) -> Repetition {
+        if overrides != input.overrides(&[]) || scenario.variant.as_deref() != input.variant(None) {
+            return Repetition::None;
+        }
+
+        match &input.stored {
+            Stored::Record(record) if seed != record.seed => Repetition::Scenario,
+            Stored::Record(record) => match compare_builds(record, &input.file) {
+                true => Repetition::Exact,
+                false => Repetition::OtherBuild,
+            },
+            Stored::Failure(failure) if scenario.distribution().is_some() == failure.was_on_kafka() => {
+                Repetition::Scenario
+            }
+            Stored::Failure(_) | Stored::Session { .. } | Stored::Nothing => Repetition::None,
+        }
+    }
+
     pub fn is_of_recorded_run(self) -> bool {
         matches!(self, Repetition::OtherBuild | Repetition::Exact)
     }

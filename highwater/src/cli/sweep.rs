@@ -16,7 +16,7 @@ use super::groups::changes::Changes;
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::ReportArgs;
 use super::groups::seeds::{ManySeeds, Shard, Stopping};
-use super::input::Input;
+use super::input::{self, Expected, Input};
 use super::pages::{self, Page};
 use super::sweep_inputs::{self, Inputs, Refusals};
 use super::{INTERRUPTED, UNFINISHED, files, out, overview};
@@ -170,8 +170,10 @@ pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
 
 fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
     let elapsed = runner::stopwatch();
-    let Merged { totals, missing, repeated, builds } =
-        merge::merge(plan, &args.merge).map_err(|error| error.to_string())?;
+    let Merged { totals, missing, repeated, builds } = merge::merge(plan, &args.merge).map_err(|error| {
+        let refusal = args.merge.iter().find_map(|path| input::refusal(path, Expected::SweepLines));
+        refusal.unwrap_or_else(|| error.to_string())
+    })?;
     let info = SweepInfo {
         planned: plan.total_runs(),
         ended: StopReason::Done,

@@ -44,7 +44,7 @@ pub(super) fn serve(inputs: &[Input], edits: &Edits, seed: OneSeed, port: u16) -
     let mut files = Vec::new();
     let mut links = Vec::new();
     for input in inputs {
-        let file = offered_file(input)?;
+        let file = input.flattened(None, &[])?;
         let seed = seed.given.or(input.seed());
         // The page takes its seed from one scenario to the next, so most of them need no address of their own.
         if files.is_empty() || !edits.is_empty() || input.seed().is_some() {
@@ -81,15 +81,6 @@ pub(super) fn serve(inputs: &[Input], edits: &Edits, seed: OneSeed, port: u16) -
     Ok(())
 }
 
-/// Returns the scenario as the page offers it: with the changes of a record, and the path that `highwater run` takes.
-fn offered_file(input: &Input) -> Result<ScenarioFile, String> {
-    let mut file = input.flattened(None, &[])?;
-    if input.record().is_some() {
-        file.path.clone_from(&input.argument);
-    }
-    Ok(file)
-}
-
 /// Returns what the page's address needs to open a run, as `requestFromLink` in page/src/view/rerun.ts reads it.
 fn link(file: &ScenarioFile, edits: &Edits, seed: Option<u64>) -> Result<String, String> {
     if edits.is_empty() && seed.is_none() {
@@ -123,7 +114,12 @@ fn percent_encode(text: &str) -> String {
 pub(super) fn load_all(command: &str, paths: &[PathBuf]) -> Result<Vec<Input>, String> {
     let mut inputs: Vec<Input> = Vec::new();
     for path in paths {
-        let input = Input::plain(path)?;
+        let mut input = Input::plain(path)?;
+        if input.record().is_some() {
+            // Two records may have the same scenario.
+            input.file.path.clone_from(path);
+            input.file.name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        }
         let file = &input.file;
         programs::refuse(command, file)?;
         if inputs.iter().any(|other| other.file.name == file.name) {

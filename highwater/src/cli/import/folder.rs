@@ -10,6 +10,7 @@ use scenario::text::{quote_argument, quote_path};
 
 use super::disk::{Confinement, DiskFiles, read_regular};
 use crate::cli::files::portable_name;
+use crate::cli::sweep_inputs;
 
 /// Folders that tools fill with history, or with the files of other projects.
 const FOLDERS_OF_TOOLS: [&str; 7] =
@@ -43,6 +44,10 @@ pub fn import(
     }
 
     walk.folder.import(&Options { files: &disk, profiles, cluster }).map_err(|error| match error {
+        FolderError::Invalid(error) if sweep_inputs::has_scenario(&paths[0]) => {
+            let folder = quote_path(&paths[0]);
+            format!("{error}\n  = note: found a folder of scenarios; run them all: highwater sweep {folder}")
+        }
         FolderError::Invalid(error) => error.to_string(),
         FolderError::Choose(found) => choices(command, paths, profiles, cluster, &found),
     })

@@ -8,8 +8,8 @@ use sim::runner::RunError;
 
 use super::{Abort, RunArgs};
 use crate::cli::groups::changes::Changes;
-use crate::cli::input::{Input, Stored};
-use crate::cli::replay::{self, Repetition};
+use crate::cli::input::Input;
+use crate::cli::replay::Repetition;
 use crate::cli::{apache, files, live, out, record};
 use crate::source;
 
@@ -81,31 +81,12 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
 
     let repetition = match timing {
         Some(_) => Repetition::Scenario,
-        None => repetition(args, &input, &overrides, seed),
+        None if args.live.live || !args.what_if.arguments().is_empty() => Repetition::None,
+        None => Repetition::of(&input, &scenario, &overrides, seed),
     };
     let as_what_if = as_what_if(args, &scenario, seed);
     let reproduce = reproduce(args, &changes, &scenario, seed, repetition) + &what_if;
     Ok(PreparedRun { input, scenario, overrides, repetition, seed, mark, reproduce, as_what_if })
-}
-
-/// Returns how closely the options follow the stored run, and says so if another build has recorded it.
-fn repetition(args: &RunArgs, input: &Input, overrides: &[String], seed: u64) -> Repetition {
-    let is_unchanged = overrides == input.overrides(&[])
-        && input.variant(args.changes.edits.variant.as_deref()) == input.variant(None)
-        && !args.what_if.is_given()
-        && !args.live.live;
-    match &input.stored {
-        _ if !is_unchanged => Repetition::None,
-        Stored::Record(record) if seed != record.seed => Repetition::Scenario,
-        Stored::Record(record) => match replay::compare_builds(record, &input.file) {
-            true => Repetition::Exact,
-            false => Repetition::OtherBuild,
-        },
-        Stored::Failure(failure) if args.kafka.source().is_some() == failure.was_on_kafka() => {
-            Repetition::Scenario
-        }
-        Stored::Failure(_) | Stored::Session { .. } | Stored::Nothing => Repetition::None,
-    }
 }
 
 /// Validates the output paths before the run starts.

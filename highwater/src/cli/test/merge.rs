@@ -7,6 +7,7 @@ use search::sweep::merge::{self, BadLine};
 use search::sweep::plan::Plan;
 use search::sweep::summary::{LineError, RunSummary};
 
+use crate::cli::input::{self, Expected};
 use crate::cli::sweep::{MERGE_KEY, warn_of_builds};
 use service_test::results::record::RunRecord;
 
@@ -32,7 +33,9 @@ pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord
             }
             Ok(())
         });
-        result.map_err(|error| error.to_string())?;
+        result.map_err(|error| {
+            input::refusal(path, Expected::SweepLines).unwrap_or_else(|| error.to_string())
+        })?;
     }
     check_shards(&shards, plan)?;
     warn_of_builds(&Vec::from_iter(builds));
