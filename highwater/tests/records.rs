@@ -45,6 +45,8 @@ fn another_build_says_whether_the_failure_is_the_same() {
     rewrite(&project, json!({ "overrides": ["acks=all"] }));
     let sweep = "highwater sweep r --seeds 1..1000 --until-violation";
     project.highwater("run r -q").assert(0, &["PASS not reproduced;", "lost-write", sweep]);
+    project.highwater("page r --films-only --out page");
+    assert!(project.read("page").contains("not reproduced; "));
     let replay = project.highwater("replay r --json").json()["replay"].take();
     assert_eq!(replay["result"], "not_reproduced");
     assert_eq!(replay["recorded_verdict"], "violation");

@@ -30,7 +30,7 @@ pub enum ReplayResult {
 
 impl RunReport {
     /// Puts the result of a replay before the text beside the verdict, so that it is never wrapped to another line.
-    pub(crate) fn after_replay_result(&self, text: String) -> String {
+    pub fn after_replay_result(&self, text: String) -> String {
         let result = match self.scope.replay.as_ref().map(|replay| replay.result) {
             Some(ReplayResult::SameFailure) => "the same failure",
             Some(ReplayResult::NotReproduced) => "not reproduced",

@@ -81,7 +81,7 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
 
     let repetition = match timing {
         Some(_) => Repetition::Scenario,
-        None if args.live.live || !args.what_if.arguments().is_empty() => Repetition::None,
+        None if args.live.live || args.what_if.is_given() => Repetition::None,
         None => Repetition::of(&input, &scenario, &overrides, seed),
     };
     let as_what_if = as_what_if(args, &scenario, seed);

@@ -31,6 +31,7 @@ impl Film {
         let FilmMetadata { program, scenario, report, .. } = *metadata;
         let (details, progress) = (&self.details, &self.progress);
         let mut json = reports::json::document(report);
+        json["summary"] = report.after_replay_result(report.summary()).into();
         let log = ["at", "process", "partition", "offset"];
         let records = ["at", "partition", "offset", "epoch", "key", "key_number", "value", "value_number"];
         let ranges = ["at", "process", "partition", "first", "last"];
