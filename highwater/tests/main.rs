@@ -29,6 +29,8 @@ mod functions;
 mod generated_docs;
 mod golden;
 mod help;
+#[cfg(unix)]
+mod help_examples;
 mod histories;
 mod import;
 mod invariant_outputs;
@@ -46,6 +48,8 @@ mod live_programs;
 mod manual_pages;
 mod matrix;
 mod overview;
+#[cfg(unix)]
+mod printed_commands;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
 mod project;
@@ -69,6 +73,8 @@ mod up;
 mod upgrade;
 mod verdict_first;
 mod verdicts;
+#[cfg(unix)]
+mod what_if;
 #[cfg(unix)]
 mod whole_files;
 #[cfg(windows)]

@@ -59,7 +59,12 @@ impl Project {
     }
 
     pub fn run<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Printed {
-        let output = self.command(words).output().unwrap();
+        self.command(words).output().unwrap().into()
+    }
+}
+
+impl From<std::process::Output> for Printed {
+    fn from(output: std::process::Output) -> Printed {
         Printed {
             code: output.status.code().unwrap(),
             stdout: String::from_utf8(output.stdout).unwrap(),

@@ -1,0 +1,106 @@
+//! `--what-if`: what it sets aside, what it keeps, and the remedies that are no settings.
+
+use serde_json::{Value, json};
+
+use crate::printed_commands::check_report;
+use crate::project::{Project, expects_leader, loses_ten_messages};
+
+const OTHER_LEADER: &str = "--what-if /topics/0/assignment=[[2]]";
+
+fn with(mut scenario: Value, key: &str, value: Value) -> Project {
+    scenario[key] = value;
+    Project::with(&[("s.json", scenario)])
+}
+
+#[test]
+fn a_met_expectation_is_set_aside_in_every_output() {
+    let leads = json!({ "expect": { "partition": "orders-0", "leader": 1 } });
+    let project = with(expects_leader(1), "finally", leads);
+
+    let printed = project.highwater(&format!("run s.json {OTHER_LEADER} --junit r.xml"));
+    printed.assert(0, &["step 0: set aside: ", "original what if verdict PASS PASS"]);
+    assert!(!project.read("r.xml").contains("<failure"));
+
+    project.highwater("run s.json --set /topics/0/assignment=[[2]]").assert(1, &["Try it: ", " --what-if "]);
+    project
+        .highwater("sweep s.json --seeds 1..2 --set /topics/0/assignment=[[2]] --set /what_if=true")
+        .assert(0, &[]);
+}
+
+#[test]
+fn an_expectation_that_the_original_fails_is_kept() {
+    let in_step = Project::with(&[("s.json", expects_leader(2))]);
+    let at_end = with(expects_leader(1), "finally", expects_leader(2)["steps"][0].clone());
+
+    for project in [in_step, at_end] {
+        project.highwater("run s.json --what-if num.partitions=2").assert(1, &["leader 2"]);
+        project
+            .highwater(&format!("run s.json {OTHER_LEADER}"))
+            .assert(0, &["verdict EXPECTATION NOT MET PASS"]);
+    }
+}
+
+#[test]
+fn an_invariant_is_kept() {
+    let invariant = json!([{ "name": "first", "always": { "partition": "orders-0", "leader": 1 } }]);
+    let printed =
+        with(expects_leader(1), "invariants", invariant).highwater(&format!("run s.json {OTHER_LEADER}"));
+    printed.assert(3, &["\"first\" not broken broken", "VIOLATION an invariant is broken;"]);
+}
+
+#[test]
+fn an_expectation_that_is_set_aside_takes_about_its_original_time() {
+    let leads = json!({ "partition": "orders-0", "leader": 1 });
+    let steps = json!([{ "expect": leads, "within": "1m" }, { "expect": leads, "for": "5s" }]);
+    let report = with(expects_leader(1), "steps", steps)
+        .highwater(&format!("run s.json --json {OTHER_LEADER}"))
+        .json();
+
+    assert_eq!(report["what_if"]["unmet_steps"], json!([0, 1]));
+    assert_eq!(report["steps"][0]["at_seconds"], 1.0);
+    assert_eq!(report["steps"][1]["at_seconds"], 6.0);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn only_an_explicit_ban_fails_a_loss_that_kafka_allows() {
+    for (finally, code) in [
+        (json!({ "violations": [] }), 0),
+        (json!({ "violations": { "lacks": ["lost-write"] } }), 3),
+        (json!({ "fail_on_loss": true }), 3),
+    ] {
+        let project = with(loses_ten_messages(), "finally", finally);
+        project
+            .highwater("run s.json --seed 1 -q --set acks=all --what-if acks=1")
+            .assert(code, &["messages lost 0 10"]);
+    }
+}
+
+#[test]
+fn a_mistake_names_the_option() {
+    let project = Project::with(&[("s.json", expects_leader(1))]);
+    project.highwater("run s.json --what-if acks").assert(2, &["--what-if acks: expected KEY=VALUE"]);
+    project.highwater("run s.json --what-if num.partitions=2 --record r").assert(2, &["cannot be used with"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn remedies_that_change_steps_or_nodes_have_commands() {
+    let failover = json!({
+        "cluster": { "brokers": 2 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "5/s" } } },
+        "steps": [{ "wait": "2s" }, { "repeat": { "times": 1, "steps": [{ "kill": "broker-1" }] } }, { "wait": "12s" }],
+    });
+    let two_copies =
+        json!([{ "name": "two", "always": { "topic": "orders", "isr_size": { "at_least": 2 } } }]);
+
+    for (key, value, expected) in [
+        ("title", json!("stop"), "/steps/1/repeat/steps/0={"),
+        ("invariants", two_copies, "/cluster/brokers=3"),
+        ("swarm", json!({ "/cluster/config": [{ "num.partitions": 2 }] }), "/cluster/config={"),
+    ] {
+        let commands = check_report(&with(failover.clone(), key, value), "highwater run s.json --seed 1");
+        assert!(commands.iter().any(|command| command.contains(expected)), "{commands:#?}");
+    }
+}
