@@ -12,7 +12,7 @@ inputs:
       With neither, the options and the command are those of highwater.args in the repository's root.
     default: ""
   seeds:
-    description: First and last seed. The default is 1..200 for a scenario. A command without seeds and budget runs the gate.
+    description: Seeds and ranges, such as 1..500 or 5,8,20..30. The default is 1..200 for a scenario. A command without seeds and budget runs the gate.
     default: ""
   budget:
     description: >-

@@ -241,7 +241,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenario", nargs="?", help="a scenario file, or the name of one that comes with Highwater")
     parser.add_argument("--test", action="store_true", help="run `highwater test` instead of a scenario")
-    parser.add_argument("--seeds", metavar="A..B", help="first and last seed")
+    parser.add_argument("--seeds", help="seeds and ranges, such as 1..500 or 5,8,20..30")
     parser.add_argument("--budget", metavar="TIME", help="with --test: the time for which each shard searches")
     parser.add_argument("--shards", type=int, default=0, metavar="N", help="default: four per core; with --test, one")
     parser.add_argument("--files", action="append", default=[], metavar="PATH", help="send this file or folder; may be repeated")

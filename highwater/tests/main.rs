@@ -57,6 +57,7 @@ mod records;
 mod scenario_advice;
 mod scenario_errors;
 mod secrets;
+mod shared_options;
 mod sheets;
 mod shell;
 mod short_runs;

@@ -13,7 +13,7 @@ const ABSENT: &[(&str, &str, &str)] = &[
     ("test", "variant set mutant what-if", "a test writes its own scenarios; `highwater run` changes one that --print or a failure has saved"),
     ("test", "allow-programs", "a test always executes its command; leave the option out"),
     ("learn", "variant set mutant what-if fail-on-loss", "the text of a lesson describes its own runs; `highwater page` changes a scenario"),
-    ("explore", "variant what-if allow-programs", "a generated scenario has no variants, story or programs; --set changes its settings"),
+    ("explore", "what-if allow-programs", "a generated scenario has neither a story nor programs; --set changes its settings"),
     ("explore", "fail-on-loss", "many generated scenarios are meant to lose messages; a loss that Kafka does not allow always fails"),
     ("audit matrix compare", "fail-on-loss", "it always reports lost messages; leave the option out"),
     ("ui shell", "fail-on-loss", "it is interactive, so no verdict decides its exit code; `highwater run` has one"),

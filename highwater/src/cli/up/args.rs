@@ -14,13 +14,13 @@ pub struct UpArgs {
     #[arg(value_name = "SCENARIO")]
     pub scenario: Option<PathBuf>,
     /// The cluster to start, if the scenario has several
-    #[arg(long, value_name = "NAME", requires = "scenario")]
+    #[arg(long, value_name = "NAME", requires = "scenario", help_heading = "Cluster")]
     pub cluster: Option<String>,
     /// Number of brokers [default: those in DIR, or 3]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Cluster")]
     pub brokers: Option<u32>,
     /// Number of controllers [default: those in DIR, or 1]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Cluster")]
     pub controllers: Option<u32>,
     /// Directory for the cluster's files [default: a temporary one, removed on exit]
     ///
@@ -33,61 +33,61 @@ pub struct UpArgs {
     pub port: u16,
     /// Change a setting of all nodes (num.partitions=3), or the value at a JSON pointer into the scenario
     /// (/topics/0/partitions=3); may be repeated. As in Kafka, the settings of a topic win over those of nodes
-    #[arg(long = "set", value_name = "KEY=VALUE")]
+    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Cluster")]
     pub settings: Vec<String>,
     /// Create a topic, such as orders:3:3; may be repeated
     ///
     /// Counts that are left out are the cluster's defaults.
-    #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic)]
+    #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic, help_heading = "Cluster")]
     pub topics: Vec<TopicArg>,
     /// Require a login with PLAIN or SCRAM, and add this user; may be repeated. A NAME alone takes its
     /// password from a line NAME:PASSWORD of the variable HIGHWATER_PASSWORDS
     ///
     /// The mechanisms are PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512. Prefer the variable: other users of the machine
     /// can read command lines.
-    #[arg(long = "user", value_name = "NAME[:PASSWORD]")]
+    #[arg(long = "user", value_name = "NAME[:PASSWORD]", help_heading = "Security")]
     pub users: Vec<String>,
     /// Require TLS, with generated certificates
     ///
     /// They are valid for localhost. Without --user, a client may show the certificate CN=client, and must with
     /// `--set ssl.client.auth=required`.
-    #[arg(long)]
+    #[arg(long, help_heading = "Security")]
     pub tls: bool,
     /// Apply ACLs; the first user may do everything
     ///
     /// It needs --user or --tls. The first user, or else CN=client, is a super user, unless `--set super.users=…`
     /// names others.
-    #[arg(long)]
+    #[arg(long, help_heading = "Security")]
     pub authorizer: bool,
     /// Shorten the timers of sessions, elections and rebalances, for tests
     ///
     /// A broker is then fenced one second after its last heartbeat.
-    #[arg(long)]
+    #[arg(long, help_heading = "Cluster")]
     pub fast: bool,
     /// Memory for the clients' requests that `ctl check` needs; 0 records nothing
     ///
     /// Above the limit the recording is freed, and a check is refused.
-    #[arg(long, value_name = "SIZE", default_value = "128MiB", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", default_value = "128MiB", value_parser = parse_size, help_heading = "Reports")]
     pub history_limit: u64,
     /// Serve /metrics for Prometheus and /health on this local port; 0 picks a free one
-    #[arg(long, value_name = "PORT")]
+    #[arg(long, value_name = "PORT", help_heading = "Reports")]
     pub metrics: Option<u16>,
     /// Serve a web page that shows the cluster live, browses and sends messages, and breaks nodes
-    #[arg(long)]
+    #[arg(long, help_heading = "Reports")]
     pub ui: bool,
     /// Local port of that page and of the control API [default: a free one]
-    #[arg(long, value_name = "PORT", requires = "ui")]
+    #[arg(long, value_name = "PORT", requires = "ui", help_heading = "Reports")]
     pub ui_port: Option<u16>,
     /// Also print the events of internal topics, such as __consumer_offsets; HIGHWATER_VERBOSE=1 does the same
-    #[arg(long, short, conflicts_with_all = ["quiet", "json"])]
+    #[arg(long, short, conflicts_with_all = ["quiet", "json"], help_heading = "Reports")]
     pub verbose: bool,
     /// Print only the list of nodes, not their events
-    #[arg(long, short)]
+    #[arg(long, short, help_heading = "Reports")]
     pub quiet: bool,
     /// Print only one line of JSON when ready, with the bootstrap servers and the control API's URL and token
     ///
     /// Warnings go to standard error.
-    #[arg(long)]
+    #[arg(long, help_heading = "Reports")]
     pub json: bool,
     /// End when the process that started this one has ended, even if it was killed
     ///
