@@ -24,6 +24,7 @@ mod experiments;
 mod fail_on_loss;
 mod files_and_output;
 mod film;
+mod forecast;
 mod format_reference;
 mod functions;
 mod generated_docs;

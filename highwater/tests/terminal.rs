@@ -23,6 +23,13 @@ fn unwrapped(text: &str) -> String {
 }
 
 #[test]
+fn a_lab_shows_the_expectations_that_held_only_when_verbose() {
+    let story = printed("run stop-broker-1 --seed 7");
+    assert!(!story.contains("as expected") && story.contains("| No session had to expire"), "{story}");
+    assert!(printed("run stop-broker-1 --seed 7 -v").contains("as expected"));
+}
+
+#[test]
 #[ignore = "slow: cargo slow-tests"]
 fn labs_are_short_and_keep_their_notes() {
     let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/labs")).unwrap();

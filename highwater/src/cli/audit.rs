@@ -16,6 +16,7 @@ use search::sweep::seeds::SeedSet;
 use sim::runner::{self, Outcome, RunOptions};
 
 use super::apache;
+use super::forecast::Forecast;
 use super::groups::changes::Edits;
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::ReportArgs;
@@ -254,6 +255,8 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
         return Ok(0);
     }
     file.observed_nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
+    forecast(args, &file, 1)?.admit_serial()?;
+
     let seed = args.seed_set().first();
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",
@@ -303,17 +306,20 @@ fn explained_run(
 }
 
 fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
+    let planned = run_count(args, audit.faults.len());
+    let first = audit.file(&audit.faults[0]).map_err(|error| error.to_string())?;
+    let jobs = forecast(args, &first, planned)?.admit(args.seeds.threads(), args.seeds.budget)?;
+
     let (audit, elapsed) = (Arc::new(audit), runner::stopwatch());
-    let (results, ended) = run_faults(args, &audit, "runs", args.seeds.budget)?;
+    let (results, ended) = run_faults(args, &audit, "runs", jobs, args.seeds.budget)?;
     let mut diagnosis = Diagnosis::new(&audit, results, origins);
     let time_left = args.seeds.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
-        && let (repaired, StopReason::Done) = run_faults(args, &trial, "runs with remedies", time_left)?
+        && let (repaired, StopReason::Done) = run_faults(args, &trial, "runs with remedies", jobs, time_left)?
     {
         diagnosis.add_trial(&trial, repaired);
     }
-    let planned = run_count(args, audit.faults.len());
     let summary = Summary {
         audit: &audit,
         diagnosis: &diagnosis,
@@ -343,6 +349,12 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
     })
 }
 
+/// The scenario of one fault stands for all, since they have the same cluster and clients.
+fn forecast(args: &AuditArgs, file: &ScenarioFile, runs: u64) -> Result<Forecast, String> {
+    let scenario = file.variant(None).map_err(|error| error.to_string())?;
+    Ok(Forecast::default().runs(&scenario, args.seed_set().first(), runs))
+}
+
 fn run_count(args: &AuditArgs, faults: usize) -> u64 {
     args.seed_set().count().saturating_mul(faults as u64)
 }
@@ -352,6 +364,7 @@ fn run_faults(
     args: &AuditArgs,
     audit: &Arc<Audit>,
     unit: &'static str,
+    jobs: usize,
     budget: Option<f64>,
 ) -> Result<(Results, StopReason), String> {
     let faults = audit.faults.len() as u64;
@@ -378,7 +391,7 @@ fn run_faults(
         (bar.is_hidden() && !args.reports.verbosity.quiet).then(|| Ticker::start(bar.clone(), describe));
 
     let mut results = Results::default();
-    let ended = pool::run(count, run_one, args.seeds.threads(), budget, |(fault, seed, run)| {
+    let ended = pool::run(count, run_one, jobs, budget, |(fault, seed, run)| {
         bar.inc(1);
         let should_stop = args.stopping.fail_fast && run.impacts.values().any(|impact| impact.fails());
         results.add(fault, seed, run);

@@ -18,6 +18,7 @@ use search::sweep::pool;
 use sim::runner::RunOptions;
 use sim::runner::handle::Handle;
 
+use super::forecast::Forecast;
 use super::groups::changes::{Edits, warn_of_overrides};
 use super::groups::nodes::{self, HEADING as NODES};
 use super::groups::reports::ReportArgs;
@@ -31,6 +32,8 @@ const DIFFERS: u8 = 1;
 
 /// The most lines of one timeline in the text. The JSON and `--verbose` have all.
 const TIMELINE_LINES: usize = 10;
+/// The seeds of Highwater that a forecast counts. All of `--core-seeds` run only if an outcome differs.
+const EXPECTED_CORE_SEEDS: u64 = 16;
 
 /// Options of `highwater compare`.
 #[derive(Args, Debug)]
@@ -108,6 +111,7 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
     let (original, overrides) = args.edits.apply_to(&input)?;
     warn_of_overrides(&original);
     check(&original, file)?;
+    Forecast::default().runs(&original, seed, 1).admit_serial()?;
 
     let handle = Arc::new(Handle::default());
     let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) };
@@ -144,7 +148,10 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
         });
     }
 
-    let threads = pool::threads(args.jobs).map_err(|error| format!("error: {error}"))?;
+    let of_core = Forecast::new(true).runs_like(&on_core, seed, args.core_seeds.min(EXPECTED_CORE_SEEDS));
+    let jobs =
+        releases.iter().fold(of_core, |all, release| all.runs(release, seed, 1)).admit(args.jobs, None)?;
+    let threads = pool::threads(jobs).map_err(|error| format!("error: {error}"))?;
     let options =
         Options { seed, seed_of_releases: seed, max_seeds: args.core_seeds, handle: handle.clone() };
     let result = wait::for_run(&handle, args.reports.json, || {

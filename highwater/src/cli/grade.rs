@@ -7,6 +7,7 @@ use clap::Args;
 use scenario::Scenario;
 use shell::Failure;
 
+use super::forecast::Forecast;
 use super::input::Input;
 use super::out;
 use crate::builtin;
@@ -42,6 +43,7 @@ fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
         let file = args.session.display();
         format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
     })?;
+    Forecast::default().runs(&session, seed, 1).admit_serial()?;
     let grade = shell::grade(&exercise, &session, seed).map_err(|error| format!("error: {error}"))?;
     Ok((exercise_path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), grade))
 }

@@ -11,6 +11,7 @@ use search::matrix::{Cell, measure, show};
 use search::sweep::plan::{self, Plan};
 use search::sweep::pool::{self, StopReason};
 
+use super::forecast::Forecast;
 use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::HEADING as REPORTS;
@@ -183,18 +184,18 @@ fn producer(scenario: &Scenario, file: &ScenarioFile) -> Result<String, String> 
 }
 
 fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) -> Result<u8, String> {
+    let jobs = Forecast::of_plan(&plan).admit(args.seeds.threads(), args.seeds.budget)?;
     let plan = Arc::new(plan);
     let work = plan.clone();
     let run_one = move |number: u64| {
         let (seed, case) = work.seed_and_case(number);
         measure::measure(&work.cases[case].scenario, &producer, seed).map(|run| (case, seed, run))
     };
-    let ended =
-        pool::run(plan.len(), run_one, args.seeds.threads(), args.seeds.budget, |(case, seed, run)| {
-            cells[case].add(seed, run);
-            if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        })
-        .map_err(|error| error.to_string())?;
+    let ended = pool::run(plan.len(), run_one, jobs, args.seeds.budget, |(case, seed, run)| {
+        cells[case].add(seed, run);
+        if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })
+    .map_err(|error| error.to_string())?;
     let replay = |case: usize, seed: u64| plan.reproduce(seed, case);
     if args.json {
         out::json(&format!("{}\n", show::json(&plan.scenario, &plan.seeds, &cells, replay)));

@@ -15,6 +15,7 @@ mod ctl;
 mod explore;
 mod files;
 mod film;
+mod forecast;
 mod grade;
 mod groups;
 mod guesses;

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use super::forecast::Forecast;
 use super::groups::changes::{Changes, warn_of_overrides};
 use super::groups::nodes::KafkaArgs;
 use super::groups::seeds::OneSeed;
@@ -16,7 +17,7 @@ use sim::runner::{self, RunOptions};
 use wire::{Codecs, Compression};
 
 /// The seed of a page's runs, which is also the page's own default.
-const DEFAULT_SEED: u64 = 7;
+pub(super) const DEFAULT_SEED: u64 = 7;
 pub(super) const SEED_HELP: &str =
     "The seed [default: that of a record, session or saved failure, or else 7]";
 
@@ -181,6 +182,7 @@ fn record_film(input: &Input, changes: &Changes, runs: &PageRuns) -> Result<Reco
     }
 
     let seed = runs.seed.given.or(input.seed()).unwrap_or(DEFAULT_SEED);
+    Forecast::new(true).runs(&scenario, seed, 1).admit_serial()?;
     let arguments = changes.arguments(&scenario) + &runs.kafka.arguments();
     let reproduce = format!("highwater run {} --seed {seed}{arguments}", quote_path(path));
 

@@ -12,6 +12,7 @@ use reports::RunReport;
 use serde_json::Value;
 
 use super::apache;
+use super::forecast::Forecast;
 use super::groups::changes::{Changes, warn_of_overrides};
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::HEADING as REPORTS;
@@ -83,10 +84,15 @@ impl Origin {
 
 /// Shrinks a run and writes the scenario.
 pub fn shrink(args: &ShrinkArgs) -> Result<u8, String> {
-    let origin = origin(args)?;
+    let (origin, scenario) = origin(args)?;
     files::check(&[args.what.as_path()], &[("--out", Some(&out_file(args, &origin)))])?;
+    // Only the budget limits the number of candidates.
+    let jobs = Forecast::default()
+        .runs_like(&scenario, origin.seed, u64::MAX)
+        .admit(args.jobs, Some(args.budget))?;
+
     pool::install_interrupt_handler();
-    let limits = Limits { seconds: args.budget, jobs: args.jobs };
+    let limits = Limits { seconds: args.budget, jobs };
     let (goal, shrunk) = minimize(&origin, args.violation.as_deref(), limits, &progress_bar(args.json))?;
     write(args, &origin, &goal, shrunk)?;
     Ok(if pool::interrupted() { INTERRUPTED } else { 0 })
@@ -118,7 +124,7 @@ fn out_file(args: &ShrinkArgs, origin: &Origin) -> PathBuf {
     args.out.clone().unwrap_or_else(|| format!("{}-seed-{}.json", origin.name, origin.seed).into())
 }
 
-fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
+fn origin(args: &ShrinkArgs) -> Result<(Origin, scenario::Scenario), String> {
     let changes = &args.changes;
     let input = args
         .kafka
@@ -139,14 +145,15 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
 
     let document = file.document(scenario.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
     let options = changes.arguments(&scenario) + &args.kafka.arguments();
-    Ok(Origin {
+    let origin = Origin {
         name: file.name,
         document,
         seed,
         reproduce: format!("highwater run {} --seed {seed}{options}", quote_path(&args.what)),
         program_host: file.program_host,
         kafka: file.observed_nodes,
-    })
+    };
+    Ok((origin, scenario))
 }
 
 fn progress_bar(json: bool) -> ProgressBar {

@@ -12,6 +12,7 @@ use reports::ci::{Suite, invalid_scenario_suite};
 use reports::plain::escape_workflow_commands_in_json;
 use serde_json::{Value, json};
 
+use super::forecast::Forecast;
 use super::groups::changes::Changes;
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::ReportArgs;
@@ -106,6 +107,13 @@ fn prepare(args: &SweepArgs, inputs: &Inputs, reads: &[&Path]) -> Result<(Vec<In
 }
 
 fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String> {
+    let jobs = match Forecast::of_plan(plan).admit(args.seeds.threads(), args.seeds.budget) {
+        Ok(jobs) => jobs,
+        Err(error) => {
+            return Ok(args.reports.ci.report_error(&args.scenarios[0], &error, json_on_stdout(args)));
+        }
+    };
+
     let mut lines = RunWriter::open(args.jsonl.as_deref(), args.reports.json, plan, plan.len())?;
     let (bar, elapsed) =
         (progress_bar(args.reports.json || args.reports.verbosity.quiet, plan.len()), runner::stopwatch());
@@ -114,7 +122,7 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
     let ended = pool::run(
         plan.len(),
         move |number| work.run(number),
-        args.seeds.threads(),
+        jobs,
         args.seeds.budget,
         |line| {
             bar.inc(1);

@@ -10,6 +10,7 @@ use control::simulator::Respond;
 use play::{Call, Platform, Simulator};
 use scenario::ScenarioFile;
 
+use super::forecast::Forecast;
 use super::groups::changes::{Edits, warn_of_overrides};
 use super::groups::seeds::OneSeed;
 use super::input::Input;
@@ -46,6 +47,9 @@ pub(super) fn serve(inputs: &[Input], edits: &Edits, seed: OneSeed, port: u16) -
     for input in inputs {
         let file = input.flattened(None, &[])?;
         let seed = seed.given.or(input.seed());
+        let (scenario, _) = edits.apply_to(input)?;
+        Forecast::new(true).runs(&scenario, seed.unwrap_or(page::DEFAULT_SEED), 1).admit_serial()?;
+
         // The page takes its seed from one scenario to the next, so most of them need no address of their own.
         if files.is_empty() || !edits.is_empty() || input.seed().is_some() {
             links.push(link(&file, edits, seed)?);

@@ -14,6 +14,7 @@ use reports::plain::counted;
 use reports::terminal::{Verbosity, WIDTH};
 
 use self::report::{Exploration, Reported};
+use super::forecast::Forecast;
 use super::groups::changes::Edits;
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::ReportArgs;
@@ -124,8 +125,7 @@ impl Explorer {
             return findings::run(seed).map_err(|error| error.to_string());
         }
 
-        let mut generated =
-            self.kafka.as_ref().map_or_else(|| explore::generate(seed), |nodes| kafka::generate(seed, nodes));
+        let mut generated = self.generate(seed);
         if !self.edits.is_empty() {
             self.edit(seed, &mut generated).map_err(|error| {
                 format!("{error}\n  = note: this is the scenario of seed {seed}, which --seeds can leave out")
@@ -135,6 +135,10 @@ impl Explorer {
         let edits = self.edits.arguments(&generated.scenario);
         let again = format!("highwater explore --seed {seed}{edits}{}", self.arguments);
         findings::run_generated(generated, seed, again).map_err(|error| error.to_string())
+    }
+
+    fn generate(&self, seed: u64) -> GeneratedScenario {
+        self.kafka.as_ref().map_or_else(|| explore::generate(seed), |nodes| kafka::generate(seed, nodes))
     }
 
     fn edit(&self, seed: u64, generated: &mut GeneratedScenario) -> Result<(), String> {
@@ -209,7 +213,22 @@ pub fn explore(args: &ExploreArgs) -> u8 {
     })
 }
 
+/// Each seed has another scenario, so the first few stand for all.
+fn forecast(args: &ExploreArgs, explorer: &Explorer) -> Forecast {
+    const RUNS_PER_SAMPLE: u64 = 50;
+    const MAX_SAMPLES: u64 = 20;
+
+    let seeds = args.seeds.or_default();
+    let shard = args.shard.or_whole();
+    let planned = seeds.count_in_shard(shard);
+    let samples = planned.div_ceil(RUNS_PER_SAMPLE).min(MAX_SAMPLES);
+    (0..samples).map(|number| seeds.at_in_shard(shard, number)).fold(Forecast::default(), |forecast, seed| {
+        forecast.runs_like(&explorer.generate(seed).scenario, seed, planned / samples)
+    })
+}
+
 fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo), String> {
+    let jobs = forecast(args, explorer).admit(args.seeds.threads(), args.seeds.budget)?;
     let mut outputs = Outputs::open(args)?;
 
     let worker = explorer.clone();
@@ -221,7 +240,7 @@ fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo
     let elapsed = runner::stopwatch();
     let mut totals = Totals::default();
     let mut failed = None;
-    let ended = pool::run(planned, run_one, args.seeds.threads(), args.seeds.budget, |run| {
+    let ended = pool::run(planned, run_one, jobs, args.seeds.budget, |run| {
         totals.add(&run);
         if let Err(error) = outputs.write_run(explorer, &run) {
             failed = Some(error);

@@ -7,6 +7,7 @@ use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::RunError;
 
 use super::{Abort, RunArgs};
+use crate::cli::forecast::Forecast;
 use crate::cli::groups::changes::Changes;
 use crate::cli::input::Input;
 use crate::cli::replay::Repetition;
@@ -70,8 +71,13 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     if let Ok(drawn) = scenario.drawn(seed) {
         apache::check(&drawn, &input.file)?;
     }
-    if let Some(changed) = changed {
-        apache::check(&Scenario { observed_nodes: scenario.observed_nodes.clone(), ..changed }, &input.file)?;
+    let changed =
+        changed.map(|changed| Scenario { observed_nodes: scenario.observed_nodes.clone(), ..changed });
+    if let Some(changed) = &changed {
+        apache::check(changed, &input.file)?;
+    }
+    if !args.live.live && timing.is_none() {
+        forecast(args, &scenario, changed.as_ref(), seed).admit_serial()?;
     }
 
     let is_on_core = !args.live.live && scenario.distribution().is_none();
@@ -87,6 +93,17 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     let as_what_if = as_what_if(args, &scenario, seed);
     let reproduce = reproduce(args, &changes, &scenario, seed, repetition) + &what_if;
     Ok(PreparedRun { input, scenario, overrides, repetition, seed, mark, reproduce, as_what_if })
+}
+
+/// `changed` is the scenario of a what-if, which runs after the original one.
+fn forecast(args: &RunArgs, scenario: &Scenario, changed: Option<&Scenario>, seed: u64) -> Forecast {
+    let recordings = [&args.film, &args.html, &args.svg, &args.pcap, &args.trace];
+    let is_recorded = args.check_determinism || recordings.iter().any(|path| path.is_some());
+    let forecast = Forecast::new(is_recorded).runs(scenario, seed, 1 + u64::from(args.check_determinism));
+    match changed {
+        Some(changed) => forecast.runs(changed, seed, 1),
+        None => forecast,
+    }
 }
 
 /// Validates the output paths before the run starts.

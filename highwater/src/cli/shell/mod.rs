@@ -17,6 +17,7 @@ use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use shell::{Reply, Sheet, Shell};
 
 use self::history::HistoryFile;
+use super::forecast::Forecast;
 use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
 use super::groups::seeds::OneSeed;
 use super::input::{Input, has_cluster_extension};
@@ -74,7 +75,7 @@ fn open(files: &[PathBuf], edits: &Edits, seed: Option<u64>) -> Result<(Shell, O
     };
     let seed = seed.or(input.as_ref().and_then(Input::seed)).unwrap_or_else(crate::source::random_seed);
     let shell = match &input {
-        Some(input) => Shell::new(Some(edited_document(input, edits)?), seed),
+        Some(input) => Shell::new(Some(edited_document(input, edits, seed)?), seed),
         None if others.is_empty() => with_default_cluster(edits, seed)?,
         None if edits.is_empty() => from_cluster_files(&others, seed)?,
         None => {
@@ -93,13 +94,14 @@ fn open(files: &[PathBuf], edits: &Edits, seed: Option<u64>) -> Result<(Shell, O
     }
 }
 
-fn edited_document(input: &Input, edits: &Edits) -> Result<serde_json::Value, String> {
+fn edited_document(input: &Input, edits: &Edits, seed: u64) -> Result<serde_json::Value, String> {
     let (scenario, overrides) = edits.apply_to(input)?;
     super::programs::refuse("shell", &input.flattened(edits.variant.as_deref(), &edits.overrides)?)?;
     note_unchecked_invariants("shell", &scenario);
     if !edits.is_empty() {
         warn_of_overrides(&scenario);
     }
+    Forecast::default().runs(&scenario, seed, 1).admit_serial()?;
     input.file.document(scenario.variant.as_deref(), &overrides).map_err(|error| error.to_string())
 }
 
@@ -110,7 +112,7 @@ fn with_default_cluster(edits: &Edits, seed: u64) -> Result<Shell, String> {
         let document = shell.initial_scenario_mut();
         let file = scenario::parse(&name, document.to_string()).map_err(|error| error.to_string())?;
         let input = Input::of_scenario(&name, file).map_err(|error| error.message)?;
-        *document = edited_document(&input, edits)?;
+        *document = edited_document(&input, edits, seed)?;
     }
     Ok(shell)
 }

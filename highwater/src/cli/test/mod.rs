@@ -18,6 +18,7 @@ use search::sweep::pool::StopReason;
 use search::sweep::show::SweepInfo;
 use sim::runner;
 
+use super::forecast::Forecast;
 use super::{files, out, pages, programs, record};
 pub use args::LazyTestArgs;
 use args::TestArgs;
@@ -97,6 +98,9 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
     files::check(&reads, &writes.map(|(option, path)| (option, path.as_ref())))?;
     args.html.as_deref().map_or(Ok(()), pages::prepare)?;
     read_team_files(args, &mut test)?;
+    if args.merge.is_empty() && !args.live {
+        test.schedule.jobs = Some(forecast(&test).admit(args.seeds.threads(), args.seeds.budget)?);
+    }
 
     let elapsed = runner::stopwatch();
     let mut progress = Progress::new(args, &test);
@@ -120,6 +124,12 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
     let code = report::write(args, &summary, &test.executor, lines)?;
     errors.iter().for_each(|error| out::eprintln(error));
     Ok(code)
+}
+
+/// The gate joins the named faults into a few long runs, which cost about as much as one run for each fault.
+fn forecast(test: &Test) -> Forecast {
+    let runs = if test.is_gate { test.setup.named_kinds().len() as u64 } else { test.plan.len() };
+    Forecast::default().runs_like(&test.plan.cases[0].scenario, test.plan.seeds.first(), runs)
 }
 
 /// The team's files belong to the options file. If that was not read, they are those of another test.
