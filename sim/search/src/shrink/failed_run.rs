@@ -79,7 +79,7 @@ fn with_fixed_steps(origin: &FailedRun, violation: Option<&str>) -> Result<(Valu
         reduce::attempt(document, &origin.target, None)
             .map_err(|error| format!("{error}\n  = note: the scenario cannot be run\n{help}"))
     };
-    let attempt = run(&origin.document)?;
+    let attempt = run(origin.document)?;
     let report = &attempt.report;
     let goal = Goal::from_run(&attempt, violation).ok_or_else(|| match violation {
         Some(name) => {
@@ -100,11 +100,11 @@ fn with_fixed_steps(origin: &FailedRun, violation: Option<&str>) -> Result<(Valu
         }
     })?;
     // The values that a swarm chose must not change when other parts are removed.
-    let document = chaos::fixed(&chaos::with_drawn_options(&origin.document, report), &report.schedule)
+    let document = chaos::fixed(&chaos::with_drawn_options(origin.document, report), &report.schedule)
         .map_err(|error| {
             format!("error: the chaos faults cannot be converted to fixed steps: {error}\n{help}")
         })?;
-    if document == origin.document {
+    if document == *origin.document {
         return Ok((document, attempt.report, goal));
     }
     let attempt = run(&document)?;
