@@ -194,9 +194,11 @@ impl<'a> Linker<'a> {
         let step = |fault: Fault| self.step(fault.step);
         match event {
             "running" => self.last(Key::Process(proc)),
-            "exited" => self.fact_of(
-                faults.rfind(|it| it.how == How::Stopped && it.from <= at && it.overlaps(&(at..=at)))?,
-            ),
+            "exited" => {
+                // A client can fail for a reason of its own while it closes.
+                let end = faults.rfind(|it| it.ends_process() && it.overlaps(&(at..=at)));
+                self.fact_of(end.filter(|it| it.how == How::Stopped)?)
+            }
             "halted" | "open_failed" => self.fact_of(self.history.broken_disk(proc, at)?),
             "started" | "resumed" => self.step(faults.rfind(|it| it.until == Some(at))?.ended_by),
             _ => faults

@@ -200,14 +200,18 @@ impl Diagnosis<'_> {
             let known =
                 client.all.iter().filter(|it| it.is_ready).filter_map(|it| self.node_behind(client.proc, it));
             let stale = known.filter(|broker| self.not_serving(*broker).is_none()).filter_map(|broker| {
-                let is_behind =
-                    self.world.node(broker)?.image().offset + USUAL_METADATA_LAG < self.image()?.offset;
-                let reason =
-                    if is_behind { self.stale_metadata(broker) } else { self.no_controller_for(broker) };
+                let reason = match self.image()?.offset - self.world.node(broker)?.image().offset {
+                    0 => None,
+                    1..=USUAL_METADATA_LAG => self.no_controller_for(broker),
+                    _ => self.stale_metadata(broker),
+                };
                 let text = format!("{} answers with outdated metadata", self.name(broker));
                 Some(Chain::new(CauseKind::StaleMetadata, text).about(self.name(broker)).because(reason?))
             });
-            Chain::gravest(stuck).or_else(|| Chain::gravest(stale)).or_else(|| self.recovering(client))
+
+            // Any one broker would do, so the fault that began the wait is the best suspect.
+            let first = stuck.min_by_key(|chain| (!chain.is_grave(), chain.step_order()));
+            first.or_else(|| Chain::gravest(stale)).or_else(|| self.recovering(client))
         })
     }
 
