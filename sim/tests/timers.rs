@@ -104,6 +104,7 @@ fn a_timer_is_not_named_if_the_outage_lasts_until_the_repair_anyway() {
         causes.filter_map(|cause| Some(cause.setting.as_ref()?.name.as_str())).collect();
     names.dedup();
     assert_eq!(names, ["min.insync.replicas"]);
+    assert_eq!(outage.causes()[0].kind, CauseKind::BelowMinIsr);
 }
 
 #[test]

@@ -4,7 +4,7 @@ mod text;
 
 pub use text::{because, clauses, describe, grouped, others, proof, subject, summary};
 
-use crate::{Cause, Proof, RemedyReport};
+use crate::{Cause, CauseKind, Proof, RemedyReport};
 
 /// The number of groups of outages that a report shows in full.
 pub const MAX_SHOWN: usize = 5;
@@ -82,7 +82,17 @@ impl OutageReport {
         }
         let is_proved = |phase: &OutagePhase| phase.causes.last().is_some_and(|root| root.is_proved);
         let key = |phase: &&OutagePhase| ((is_proved(phase), phase.is_explained()), phase.total_seconds);
-        self.phases.iter().rev().max_by(|a, b| key(a).0.cmp(&key(b).0).then(key(a).1.total_cmp(&key(b).1)))
+        let order =
+            |a: &&OutagePhase, b: &&OutagePhase| key(a).0.cmp(&key(b).0).then(key(a).1.total_cmp(&key(b).1));
+        let longest = self.phases.iter().rev().max_by(order)?;
+
+        // The wait for a follower's removal decides nothing if the ISR is too small afterwards.
+        let is_decisive = |phase: &&OutagePhase| {
+            phase.causes.last() == longest.causes.last()
+                && phase.causes.first().is_some_and(|cause| cause.kind == CauseKind::BelowMinIsr)
+                && longest.causes.iter().all(|cause| cause.setting.is_none())
+        };
+        self.phases.iter().filter(is_decisive).max_by(order).or(Some(longest))
     }
 
     /// Returns the chain of causes of the main phase.
