@@ -95,7 +95,10 @@ class Trial:
         return self.refute()
 
     def is_confirmed_in(self, base: Variation, name: str, value: str) -> bool:
-        is_still_claimed = seconds_blamed_on(name, self.outage, self.experiments.run(base)) > 0
+        try:
+            is_still_claimed = seconds_blamed_on(name, self.outage, self.experiments.run(base)) > 0
+        except Refused:
+            return False
         return is_still_claimed and self.change(name, value, base) is Ruling.CONFIRMED
 
     def change(self, name: str, value: str, base: Variation) -> Ruling:

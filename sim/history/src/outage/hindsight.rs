@@ -28,11 +28,6 @@ pub(super) fn review(phases: &mut Vec<Phase>, end: SimTime, has_ended: bool) {
     for phase in phases.iter_mut().filter(|phase| phase.chain.step_time() > Some(end)) {
         phase.chain = Chain::unknown();
     }
-    for phase in phases.iter_mut() {
-        phase.total.0 = phase.total.0.saturating_sub(phase.to.since(phase.to.min(end)).0);
-    }
-    phases.retain(|phase| phase.from <= end || phase.refused > 0);
-
     // A sample that falls between the end of a cause and the client's next attempt finds nothing.
     if phases.iter().any(|phase| phase.chain.is_explained()) {
         phases.retain(|phase| phase.chain.is_explained() || phase.total >= MIN_OUTAGE);

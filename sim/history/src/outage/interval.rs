@@ -57,6 +57,8 @@ pub(super) struct Interval {
     phases: Vec<Phase>,
     /// The time of the last diagnosis, and the index of its phase.
     current: Option<(SimTime, usize)>,
+    /// The causes since the last failed commit. They count only if another commit fails.
+    provisional: Vec<(SimTime, Chain)>,
 }
 
 /// The errors of an outage, by what they account for.
@@ -89,6 +91,7 @@ impl Interval {
             partitions: Vec::new(),
             phases: Vec::new(),
             current: None,
+            provisional: Vec::new(),
         }
     }
 
@@ -152,6 +155,18 @@ impl Interval {
     pub fn on_failed_commit(&mut self, at: SimTime, error: ErrorCode) {
         (self.to, self.last_failure) = (at, Some(at));
         self.errors.failed.add(Some(error), 1);
+        for (seen_at, chain) in std::mem::take(&mut self.provisional) {
+            self.add_cause(seen_at, chain);
+        }
+    }
+
+    /// Records the cause that keeps a commit from succeeding.
+    pub fn add_commit_cause(&mut self, now: SimTime, chain: Chain) {
+        if self.last_failure > self.current.map(|(at, _)| at) {
+            self.add_cause(now, chain);
+        } else {
+            self.provisional.push((now, chain));
+        }
     }
 
     /// Counts messages that their producer has given up on. If they have timed out, `refusal` is the error with which
@@ -213,7 +228,8 @@ impl Interval {
             true => (age / 2).max(Nanos::from_secs(2).0),
             false => (age / 16).max(Nanos::from_millis(450).0),
         };
-        self.current.is_none_or(|(at, _)| now.since(at).0 >= pause)
+        let last_look = self.provisional.last().map(|(at, _)| *at).or(self.current.map(|(at, _)| at));
+        last_look.is_none_or(|at| now.since(at).0 >= pause)
     }
 
     /// Like [`Interval::needs_cause`], if something has failed since the cause was last looked up.

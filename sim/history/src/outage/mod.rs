@@ -270,7 +270,7 @@ impl Watched {
         // The next failure can be a whole timeout away.
         if let Some(commits) = self.commits.as_mut().filter(|open| open.needs_cause(diagnosis.now, pace)) {
             let chain = diagnosis.commit_failure(self.proc, commits.from);
-            commits.add_cause(diagnosis.now, diagnosis.with_last_requests(self.proc, chain));
+            commits.add_commit_cause(diagnosis.now, diagnosis.with_last_requests(self.proc, chain));
         }
     }
 }

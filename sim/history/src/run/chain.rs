@@ -184,10 +184,12 @@ impl Chain {
     /// `expired` have. If the wait still goes on at `open_at`, a timer that runs then may yet do so.
     pub fn drop_idle_timers(&mut self, expired: &[TimerSetting], open_at: Option<SimTime>) {
         let is_needed = self.needs_its_timer();
+        // After a long cut, TCP retransmits so rarely that a timer can still come first.
+        let was_cut = !self.is_progress() && self.links.iter().any(|it| it.kind == CauseKind::WasCut);
         self.retain_timers(|seen| {
             let may_expire = open_at.is_some_and(|at| at.mono() < seen.timer.deadline);
             let came_close = is_most(seen.longest_run.0, seen.timer.length().0);
-            let would_help = is_needed && seen.possible_gain >= GRAVE;
+            let would_help = (is_needed || was_cut) && seen.possible_gain >= GRAVE;
             (is_needed && may_expire) || (came_close && (would_help || expired.contains(&seen.timer.setting)))
         });
     }

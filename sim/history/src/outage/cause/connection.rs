@@ -270,7 +270,10 @@ impl Diagnosis<'_> {
 
         let is_unfenced = |node: ProcId| Some(!self.image()?.broker(self.past(node).node?.1)?.fenced);
         let keeps_its_role = self.node_behind(client, connection).and_then(is_unfenced) == Some(true);
-        let retries_there = timeout.is_some() && keeps_its_role && !is_for_any_broker;
+        let retries_there = timeout.is_some()
+            && keeps_its_role
+            && !is_for_any_broker
+            && self.broken(client, connection).is_some();
         Some(match timeout.or(backoff) {
             Some(timer) => self.client_timer(chain, client, timer).futile_if(retries_there),
             None => chain,

@@ -153,9 +153,13 @@ impl Diagnosis<'_> {
             .or_else(|| self.asked_to_stop(proc).filter(|_| self.client_of(proc).is_none()))
             .or_else(|| {
                 let since = before(change.at, REBALANCE_TIME);
-                match expiry {
-                    Some(_) => self.blocked_since(proc, since),
-                    None => Some(
+                let limit = self.client_duration(proc, "max.poll.interval.ms");
+                let blocked = self.blocked_since(proc, since)?;
+                let is_overdue =
+                    blocked.step_time().zip(limit).is_some_and(|(at, limit)| at + limit <= change.at);
+                match expiry.is_none() && is_overdue {
+                    false => Some(blocked),
+                    true => Some(
                         self.poll_interval(proc)?
                             .perhaps_because(Some(self.blocked_by_one_fault(proc, since)?)),
                     ),

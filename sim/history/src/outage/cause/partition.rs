@@ -297,8 +297,9 @@ impl<'a> Diagnosis<'a> {
         };
         let chain = Chain::new(kind, format!("{waits}, which {text}")).about(&name);
         // Below the minimum, the high watermark stands still without the follower too.
-        let is_futile = replica.isr.len() <= replica.effective_min_isr && replica.isr.contains(&follower.id);
-        Some(self.node_timer(chain, timer).futile_if(is_futile).because_of(reason))
+        let is_in_isr = replica.isr.contains(&follower.id);
+        let timer = timer.filter(|_| !is_in_isr || replica.isr.len() > replica.effective_min_isr);
+        Some(self.node_timer(chain, timer).futile_if(!is_in_isr).because_of(reason))
     }
 
     /// Explains a follower that cannot fetch at all.
