@@ -69,6 +69,7 @@ fn a_run_is_admitted_with_the_memory_that_it_has_used() {
 
 /// Runs a command, which must pass, and returns its peak resident memory.
 #[cfg(target_os = "linux")]
+#[expect(clippy::disallowed_methods, reason = "the test samples a real process")]
 fn peak_kib(mut command: Command) -> u64 {
     let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
     let path = format!("/proc/{}/status", child.id());

@@ -212,6 +212,10 @@ fn retained_seconds(cluster: &Cluster, topic: Option<&Topic>, byte_rate: f64) ->
 
 /// Returns the cost of a step's messages, if it runs `kafka-producer-perf-test` to its end.
 fn perf_test(step: &Step) -> Option<Cost> {
+    if let Some(repeat) = step.verb.as_repeat() {
+        return Some(repeat.steps.iter().filter_map(perf_test).sum::<Cost>() * steps::rounds(repeat));
+    }
+
     let option = |name| steps::option_of(step, "kafka-producer-perf-test", name);
     let cost = (MESSAGE + VALUE_BYTE * option("--record-size")?) * option("--num-records")?;
     step.verb.as_command()?.background.is_none().then_some(cost)

@@ -1,6 +1,6 @@
 //! The virtual time that steps take, and what their commands add to a cluster.
 
-use scenario::{Duration, Step, Target, Verb};
+use scenario::{Duration, Repeat, Step, Target, Verb};
 
 /// Returns the virtual seconds that steps take on average, without the waits for conditions and commands.
 pub(super) fn expected_seconds(steps: &[Step]) -> f64 {
@@ -8,12 +8,14 @@ pub(super) fn expected_seconds(steps: &[Step]) -> f64 {
         Verb::Wait(range) => range.low.as_secs_f64().midpoint(range.high.as_secs_f64()),
         Verb::Chaos(chaos) => chaos.span.as_secs_f64(),
         Verb::Expect(expect) => expect.holds_for.map_or(0.0, Duration::as_secs_f64),
-        Verb::Repeat(repeat) => {
-            f64::from(repeat.times).max(repeat.each.len() as f64) * expected_seconds(&repeat.steps)
-        }
+        Verb::Repeat(repeat) => rounds(repeat) * expected_seconds(&repeat.steps),
         _ => 0.0,
     };
     steps.iter().map(of_step).sum()
+}
+
+pub(super) fn rounds(repeat: &Repeat) -> f64 {
+    f64::from(repeat.times).max(repeat.each.len() as f64)
 }
 
 /// Returns the virtual seconds that pass with every seed before a step changes anything.
