@@ -28,6 +28,27 @@ pub fn help_for_unknown(path: &Path) -> String {
     format!("{suggestion}`highwater scenarios` lists them")
 }
 
+/// Returns the JSON pointer of a value that users take for a setting or an option.
+pub fn pointer_for(name: &str) -> Option<&'static str> {
+    match name.trim_start_matches("cluster.").replace(['-', '.'], "_").as_str() {
+        "brokers" | "nodes" => Some("/cluster/brokers"),
+        "controllers" => Some("/cluster/controllers"),
+        "partitions" => Some("/topics/0/partitions"),
+        "replicas" | "replication_factor" => Some("/topics/0/replication_factor"),
+        _ => None,
+    }
+}
+
+/// Returns the error for an override such as `brokers=5`, to which the most similar setting would be no help.
+fn not_a_setting(change: &str) -> Option<Error> {
+    let (key, value) = change.split_once('=')?;
+    let option = quote_argument(&format!("{}={value}", pointer_for(key)?)).to_string();
+    let message = format!(
+        "error: --set {change}: {key} is no setting of Kafka\n  = help: that is a value of the scenario: --set {option}"
+    );
+    Some(Error::new(ErrorKind::Invalid, message))
+}
+
 /// Applies a variant, overrides and mutants. Also returns `overrides`, extended by one that enables the mutants.
 pub fn apply(
     file: &ScenarioFile,
@@ -42,7 +63,12 @@ pub fn apply(
         })?;
     }
     let mut overrides = overrides.to_vec();
-    let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_options)?;
+    let mut scenario = file.with_overrides(variant, &overrides).map_err(|error| {
+        overrides
+            .iter()
+            .find_map(|change| not_a_setting(change))
+            .unwrap_or_else(|| Error::from_options(error))
+    })?;
     if !mutants.is_empty() {
         for cluster in scenario.clusters() {
             let enable_mutants = mutants::add_override(&cluster.mutants, mutants);

@@ -45,8 +45,8 @@ fn another_build_says_whether_the_failure_is_the_same() {
     rewrite(&project, json!({ "overrides": ["acks=all"] }));
     let sweep = "highwater sweep r --seeds 1..1000 --until-violation";
     project.highwater("run r -q").assert(0, &["PASS not reproduced;", "lost-write", sweep]);
-    project.highwater("page r --films-only --out page");
-    assert!(project.read("page").contains("not reproduced; "));
+    project.highwater("replay r -q --film film");
+    assert!(project.read("film").contains("not reproduced; "));
     let replay = project.highwater("replay r --json").json()["replay"].take();
     assert_eq!(replay["result"], "not_reproduced");
     assert_eq!(replay["recorded_verdict"], "violation");
@@ -89,17 +89,20 @@ fn a_record_brings_its_seed_its_variant_and_its_overrides() {
     let project = recorded(scenario, "-q --variant large --set retention.ms=77000");
     let digest = project.highwater("replay r --json").json()["digest"].take();
 
-    for line in [
-        "run r --html out",
-        "replay r --html out",
-        "page r --films-only --out out",
-        "sweep r --seeds 1..1 --jsonl out",
-        "run r --record out",
-    ] {
+    for line in
+        ["run r --film out", "replay r --film out", "sweep r --seeds 1..1 --jsonl out", "run r --record out"]
+    {
         project.highwater(line).assert(0, &[]);
         assert!(project.read("out").contains(digest.as_str().unwrap()), "{line}");
         std::fs::remove_file(project.path("out")).unwrap();
     }
+    // A page of another run than the recorded one would be NOT DETERMINISTIC.
+    for line in ["replay r --html page", "page r --films-only --out page"] {
+        assert!(!project.highwater(line).stdout.contains("DETERMINISTIC"));
+        assert!(project.read("page").contains("x-highwater-film"));
+        std::fs::remove_file(project.path("page")).unwrap();
+    }
+
     project.write("b.json", &project.highwater("scenarios r").stdout);
     assert_eq!(project.highwater("run b.json --seed 1 --json").json()["digest"], digest);
 

@@ -34,7 +34,7 @@ fn a_guessed_command_gets_a_suggestion() {
         ("min-isr", "`highwater run min-isr`"),
         ("folder/a.json --seed 1", "`highwater run folder/a.json`"),
         ("folder", "`highwater sweep folder`"),
-        ("swep", "'sweep'"),
+        ("swep", "`highwater sweep`"),
     ] {
         project.highwater(guess).assert(2, &[command]);
     }
@@ -55,6 +55,51 @@ fn a_set_that_a_topic_overrides_gets_a_warning_whose_option_works() {
     let report = project.highwater(&format!("run a.json --seed 1 --json {set} {option}")).json();
     assert_eq!(report["options"]["topic orders.unclean.leader.election.enable"], "false");
     assert_eq!(report.get("warnings"), None);
+}
+
+/// What somebody who has read only README may type, and the help that it gets.
+#[rustfmt::skip]
+const GUESSES: &[(&str, &str)] = &[
+    ("show run.rec", "highwater replay run.rec"),
+    ("explain run.rec", "`highwater run run.rec` explains"),
+    ("logs run.rec broker-1", "`highwater run run.rec -v`"),
+    ("validate my.yaml", "write it in JSON"),
+    ("diff my.json my.yaml", "run my.json --seed 1 --what-if"),
+    ("report report.json --html report.html", "highwater run my.json --seed 1"),
+    ("convert my.json --to yaml", "my.json is a scenario"),
+    ("fuzz my.json", "`highwater sweep my.json`"),
+    ("version", "`highwater --version`"),
+    ("list faults", "highwater schema --markdown"),
+    ("test my.json -q", "highwater run my.json"),
+    ("test --rates 1", "--rate "),
+    ("compare my.json --set acks=1 --set acks=all", "--matrix acks=1,all"),
+    ("shrink run.rec -o small.json", "--out "),
+    ("audit -f docker-compose.yml", "highwater audit FILE"),
+    ("shell --load session.json", "highwater shell FILE"),
+    ("run my.json --seeds 5", "highwater sweep"),
+    ("run my.json --fail-fast", "highwater sweep"),
+    ("run my.json -j 2", "highwater sweep"),
+    ("run my.json --brokers 5", "--set /cluster/brokers="),
+    ("run my.json --set brokers=5", "/cluster/brokers=5"),
+    ("run my.json --acks 1", "--set acks="),
+    ("run my.json --format json", "--json "),
+    ("run my.json --nemesis partition --time-limit 30", "chaos"),
+    ("run my.json -s 42 -vv", "--seed "),
+    ("run my.json --hmtl a", "--html "),
+    ("sweep my.json --record a", "an option of `highwater run`"),
+];
+
+#[test]
+fn no_guess_is_sent_the_wrong_way() {
+    let project = Project::with(&[("my.json", expects_leader(2))]);
+    project.write("report.json", &project.highwater("run my.json --seed 1 --json --record run.rec").stdout);
+    project.write("my.yaml", "cluster:\n  brokers: 3\nsteps:\n  - wait: 1s\n");
+
+    for (guess, help) in GUESSES {
+        let printed = project.highwater(guess);
+        printed.assert(2, &[help]);
+        assert!(!printed.stderr.contains("tip:") && !printed.stderr.contains("import"), "{printed:?}");
+    }
 }
 
 #[test]

@@ -45,7 +45,10 @@ pub fn show(name: &str) -> u8 {
             super::out::plain(&file.text);
             0
         }
-        Err(error) => super::usage_error(&error),
+        Err(error) => super::usage_error(&match super::guesses::for_listing(name) {
+            Some(help) => format!("error: {name}: this command lists only scenarios\n  = help: {help}"),
+            None => error,
+        }),
     }
 }
 

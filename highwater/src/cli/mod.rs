@@ -221,11 +221,11 @@ fn parse_as_run(arguments: &[OsString]) -> Option<run::RunArgs> {
 
 /// Returns the message for arguments that cannot be parsed.
 fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
-    let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
-    let guess = is_unknown.then(|| guesses::error(&Cli::command(), &arguments[1..])).flatten();
-    guess
-        .or_else(|| groups::absent::explain(error, arguments))
-        .or_else(|| guesses::misplaced_file(error, arguments))
+    // Only a built command has the options of `test`.
+    let mut cli = command();
+    cli.build();
+    groups::absent::explain(error, arguments)
+        .or_else(|| guesses::explain(&cli, error, arguments))
         .unwrap_or_else(|| error.render().ansi().to_string())
 }
 

@@ -15,7 +15,7 @@ use search::sweep::failure_id::FailureId;
 use service_test::saved_failure::SavedFailure;
 
 pub use self::file_kind::{FileKind, has_cluster_extension};
-pub use self::refusal::{Expected, refusal};
+pub use self::refusal::{Expected, purpose, refusal};
 use super::groups::nodes::KafkaArgs;
 use super::out;
 use super::programs::Permission;

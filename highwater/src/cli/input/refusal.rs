@@ -64,6 +64,13 @@ pub fn refusal(path: &Path, expected: Expected) -> Option<String> {
     of_kind(path, FileKind::of_path(path), &[], expected)
 }
 
+/// Returns a sentence on what an argument is, and what to do with it.
+pub fn purpose(path: &Path) -> Option<String> {
+    let bytes = if path.is_file() { text::read_bytes(path).ok()? } else { Vec::new() };
+    let (found, help) = describe(path, FileKind::of_path(path), &bytes)?;
+    Some(format!("{} is {found}; {help}", path.display()))
+}
+
 /// Like [`refusal`], for a file that is already read.
 pub(super) fn of_content(path: &Path, bytes: &[u8], expected: Expected) -> Option<String> {
     of_kind(path, FileKind::of(path, bytes), bytes, expected)
