@@ -20,7 +20,8 @@ fn check(steps: &[Value]) {
 /// Returns the step for a command line, in which `$C` stands for the option and a controller's address.
 fn command(line: &str, exit: i32, prints: &str) -> Value {
     let line = line.replace("$C", "--bootstrap-controller controller-102:9093");
-    json!({ "command": line, "exit": exit, "prints": [prints] })
+    let stream = if exit == 0 { "prints" } else { "prints_error" };
+    json!({ "command": line, "exit": exit, stream: [prints] })
 }
 
 #[test]
