@@ -34,7 +34,7 @@ use super::names::Names;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::schema::{Field, Schema, opt};
 use crate::syntax::tree::Tree;
-use crate::{Duration, DurationRange, Target, Unsynced};
+use crate::{DurationRange, Target, Unsynced};
 
 /// The action of a step.
 #[derive(Clone, Debug, PartialEq)]
