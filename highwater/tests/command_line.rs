@@ -34,7 +34,8 @@ fn the_first_lab_report_fits_80_columns() {
     let page = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{page}");
     for line in page.lines() {
-        assert!(line.chars().count() <= 80, "{line}");
+        // A command is never wrapped, so that it can be copied.
+        assert!(line.chars().count() <= 80 || line.contains("Try it: highwater "), "{line}");
     }
     for printed in [
         "kill broker-1",

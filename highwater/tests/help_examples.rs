@@ -38,7 +38,7 @@ const QUICK: &[Claim] = &[
     ("Start with three brokers and a controller", 0, "^seed ", &[]),
     ("Run a lab sheet on the cluster of its compose file", 0, "Created topic orders", &[]),
     ("Write two labs to one file for a class", 0, "class.html", &["class.html"]),
-    ("Grade a session that was saved with `save homework.json`", 1, "(?i)not solved", &[]),
+    ("Grade a session that was saved with `save homework.json`", 0, "kill-broker-1: solved", &[]),
     ("Show the run of one fault", 1, "kill broker-1", &[]),
     ("Check a history that `run --edn` or Jepsen wrote", 3, "duplicate", &[]),
     ("Accept duplicates", 0, "duplicate .* allowed", &[]),
@@ -119,6 +119,8 @@ const COMPOSE: &str = "services:\n  kafka:\n    image: apache/kafka:4.0.0\n";
 const SHEET: &str = "```sh\nkafka-topics --bootstrap-server localhost:9092 --create --topic orders\n```\n";
 const NODE: &str = "process.roles=controller\nnode.id=1\nlog.dirs=data\nlisteners=CONTROLLER://localhost:9093\n\
                     controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=localhost:9093\n";
+const HOMEWORK: &str =
+    "wait 10s\ndocker kill broker-1\nwait 30s\ndocker start broker-1\nwait 20s\nsave homework.json\n";
 const SEGMENT: &str = "00000000000000000000.log";
 
 /// Returns the arguments of each example, by its sentence.
@@ -141,8 +143,7 @@ fn folder_with_inputs() -> Project {
     project.write("kafka.yaml", &read("examples/kafka.yaml"));
     project.write("history.edn", &read("highwater/tests/data/histories/duplicate.edn"));
 
-    with_input(&project, &["shell", "exercise-4", "--seed", "1"], "wait 1s\nsave homework.json\n")
-        .assert(0, &[]);
+    with_input(&project, &["shell", "kill-broker-1", "--seed", "1"], HOMEWORK).assert(0, &[]);
     project
         .highwater("run scenarios/loss.json --seed 1 --fail-on-loss --record run.rec --keep-disks disks")
         .assert(3, &[]);

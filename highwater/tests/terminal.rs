@@ -41,7 +41,9 @@ fn labs_are_short_and_keep_their_notes() {
     for path in &labs {
         let file = scenario::parse(path, std::fs::read_to_string(path).unwrap()).unwrap();
         let page = printed(&format!("run {} --seed 7", file.name));
-        assert!(page.contains("\nPASS  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
+        // A command is never wrapped, so that it can be copied.
+        let fits = |line: &str| line.chars().count() <= 80 || line.contains("Try it: highwater ");
+        assert!(page.contains("\nPASS  ") && page.lines().all(fits), "{page}");
         for note in file.variant(None).unwrap().steps.iter().filter_map(|step| step.note.as_ref()) {
             assert!(unwrapped(&page).contains(&unwrapped(note)), "{note} is not in\n{page}");
         }

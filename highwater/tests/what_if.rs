@@ -97,7 +97,7 @@ fn remedies_that_change_steps_or_nodes_have_commands() {
 
     for (key, value, expected) in [
         ("title", json!("stop"), "/steps/1/repeat/steps/0={"),
-        ("invariants", two_copies, "/cluster/brokers=3"),
+        ("invariants", two_copies, "/cluster/brokers=[1,2,"),
         ("swarm", json!({ "/cluster/config": [{ "num.partitions": 2 }] }), "/cluster/config={"),
     ] {
         let commands = check_report(&with(failover.clone(), key, value), "highwater run s.json --seed 1");

@@ -440,16 +440,19 @@ impl Rebuild for Recipe {
     fn scenario(&self, changes: &[String]) -> Result<Scenario, String> {
         let all = [&self.overrides[..], changes].concat();
         // A message about an override names the option that the user has typed.
-        let renamed = |text: &String| {
+        let renamed = |text: &str| {
             let keys = changes.iter().filter_map(|change| change.split('=').next());
-            keys.fold(text.clone(), |text, key| {
+            keys.fold(text.to_owned(), |text, key| {
                 text.replace(&format!("--set {key}"), &format!("--what-if {key}"))
             })
         };
 
         let built = self.file.with_overrides(self.variant.as_deref(), &all);
         let mut scenario = built.map_err(|error| renamed(&error.to_string()))?;
-        scenario.override_warnings = scenario.override_warnings.iter().map(renamed).collect();
+        // The option that such a warning suggests must change only the what-if too.
+        for warning in scenario.override_warnings.iter_mut().filter(|text| renamed(text) != **text) {
+            *warning = warning.replace("--set ", "--what-if ");
+        }
         Ok(scenario)
     }
 

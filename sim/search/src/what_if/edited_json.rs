@@ -52,7 +52,11 @@ fn cluster(object: &mut Value, old: &Cluster, new: &Cluster) {
         let is_plain =
             !nodes.is_empty() && nodes.values().all(|node| node.as_object().is_some_and(Map::is_empty));
         let is_counted = new_nodes.iter().zip(first_id..).all(|(node, id)| node.id == id);
-        object[role] = if is_plain && is_counted { nodes.len().into() } else { nodes.into() };
+        object[role] = match (is_plain, is_counted) {
+            (true, true) => nodes.len().into(),
+            (true, false) => new_nodes.iter().map(|node| node.id).collect(),
+            (false, _) => nodes.into(),
+        };
     }
 }
 

@@ -6,6 +6,7 @@
 mod edited_json;
 mod from_edit;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use reports::{RunReport, StepReport, Verdict};
@@ -63,8 +64,14 @@ impl WhatIf {
 
     /// Returns the options of `highwater run`, each after a space.
     pub fn arguments(&self, changed: &Scenario) -> String {
-        self.shown(changed).iter().map(|change| format!(" --what-if {}", quote_argument(change))).collect()
+        self.shown(changed).iter().map(|change| format!(" --what-if {}", quoted(change))).collect()
     }
+}
+
+/// An equals sign inside an argument needs no quotes.
+fn quoted(change: &str) -> Cow<'_, str> {
+    let is_plain = change.split('=').all(|part| quote_argument(part) == part);
+    if is_plain { change.into() } else { quote_argument(change) }
 }
 
 /// Returns the expectations that describe a run. Those from its failure on are what a change is meant to meet.
