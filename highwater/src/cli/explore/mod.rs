@@ -213,18 +213,19 @@ pub fn explore(args: &ExploreArgs) -> u8 {
     })
 }
 
-/// Each seed has another scenario, so the first few stand for all.
 fn forecast(args: &ExploreArgs, explorer: &Explorer) -> Forecast {
-    const RUNS_PER_SAMPLE: u64 = 50;
-    const MAX_SAMPLES: u64 = 20;
+    /// Most generated scenarios take far less. A few have short timers, many partitions and many faults at once.
+    const MEAN_SECONDS: f64 = 2.0;
 
     let seeds = args.seeds.or_default();
     let shard = args.shard.or_whole();
     let planned = seeds.count_in_shard(shard);
-    let samples = planned.div_ceil(RUNS_PER_SAMPLE).min(MAX_SAMPLES);
-    (0..samples).map(|number| seeds.at_in_shard(shard, number)).fold(Forecast::default(), |forecast, seed| {
-        forecast.runs_like(&explorer.generate(seed).scenario, seed, planned / samples)
-    })
+    if planned == 0 {
+        return Forecast::default();
+    }
+
+    let seed = seeds.at_in_shard(shard, 0);
+    Forecast::default().runs_like(&explorer.generate(seed).scenario, seed, planned).with_seconds(MEAN_SECONDS)
 }
 
 fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo), String> {

@@ -78,6 +78,12 @@ impl Forecast {
         self.with_series(scenario, seed, runs, 1)
     }
 
+    /// Replaces the estimated time of each run's requests with a measured one.
+    pub fn with_seconds(mut self, seconds: f64) -> Forecast {
+        self.series.iter_mut().for_each(|series| series.estimate.frames.seconds = seconds);
+        self
+    }
+
     fn with_series(mut self, scenario: &Scenario, seed: u64, runs: u64, bounded_runs: u64) -> Forecast {
         // The run itself reports a draw that is invalid.
         let Ok(drawn) = scenario.swarm.as_ref().map(|_| scenario.drawn(seed)).transpose() else {
