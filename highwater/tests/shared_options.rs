@@ -104,6 +104,7 @@ fn a_command_has_each_group_or_says_why_not() {
                 if mark == "-" {
                     let error = folder.run(&format!("{name} --{option}"), 2);
                     assert!(error.contains(&format!("has no option --{option}\n  = help: ")), "{error}");
+                    assert!(!error.contains("lists all options"), "no reason is given: {error}");
                 }
             }
         }
@@ -211,7 +212,7 @@ fn shell_starts_the_changed_cluster() {
 #[test]
 fn explore_has_a_failure_in_each_report() {
     let folder = Folder::new();
-    let explore = "explore --mutant high-watermark-is-log-end --fail-fast --jobs 1 --no-shrink";
+    let explore = "explore --seeds 16..17 --mutant high-watermark-is-log-end --fail-fast --jobs 1 --no-shrink";
     let document = folder.json(&format!("{explore} --junit a.xml --sarif a.sarif --html pages"), 3);
     assert_eq!(document["verdicts"]["violation"], 1);
 

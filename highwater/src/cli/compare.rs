@@ -39,6 +39,8 @@ const EXPECTED_CORE_SEEDS: u64 = 16;
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("releases").required(true).multiple(true))]
 #[command(mut_arg("seed", |arg| arg.help("The seed of Kafka's runs, and the first of Highwater's [default: that of a stored run, or 1]")))]
+// Apache Kafka has no mutants, and the check of each side says so.
+#[command(mut_arg("mutants", |arg| arg.hide(true)))]
 pub struct CompareArgs {
     /// A scenario file, a built-in name, a record, or a saved session or failure
     scenario: PathBuf,

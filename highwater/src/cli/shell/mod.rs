@@ -110,6 +110,7 @@ fn with_default_cluster(edits: &Edits, seed: u64) -> Result<Shell, String> {
     if !edits.is_empty() {
         let name = PathBuf::from("the default cluster");
         let document = shell.initial_scenario_mut();
+        document["steps"] = serde_json::json!([]);
         let file = scenario::parse(&name, document.to_string()).map_err(|error| error.to_string())?;
         let input = Input::of_scenario(&name, file).map_err(|error| error.message)?;
         *document = edited_document(&input, edits, seed)?;
