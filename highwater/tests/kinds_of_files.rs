@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::project::{Printed, Project, expects_leader};
 
-const SEGMENT: &str = "00000000000000000000.log";
+const SEGMENT: &str = "disks/broker-1/var/lib/kafka/data/orders-0/00000000000000000000.log";
 
 /// Each file, and what an error calls it. The first ones have a scenario.
 const FILES: &[(&str, &str)] = &[
@@ -30,12 +30,13 @@ const FILES: &[(&str, &str)] = &[
     ("lab.md", "a lab sheet"),
     (SEGMENT, "a file of a Kafka log"),
     ("a.yaml", "a scenario in YAML"),
+    ("trace", "the trace of a run"),
     ("web", "an HTML page"),
     ("picture", "a picture"),
     ("capture", "a packet capture"),
 ];
 const WITH_SCENARIO: usize = 5;
-const FOR_OTHER_PROGRAMS: [&str; 4] = ["a.yaml", "web", "picture", "capture"];
+const FOR_OTHER_PROGRAMS: [&str; 5] = ["a.yaml", "trace", "web", "picture", "capture"];
 
 /// Each line, and the files that it takes. `SCENARIO` stands for all that have one.
 const COMMANDS: &[(&str, &[&str])] = &[
@@ -87,7 +88,9 @@ fn project() -> Project {
 
     let outputs = "--record record --film film --edn history --pcap capture --html web --svg picture";
     project.write("report", &project.highwater(&format!("run a.json --seed 1 --json {outputs}")).stdout);
-    project.highwater("run a.json --seed 1 -q --film film.gz").assert(0, &[]);
+    project
+        .highwater("run a.json --seed 1 -q --film film.gz --keep-disks disks --trace trace")
+        .assert(0, &[]);
     let outputs = "--jsonl lines --junit junit --sarif sarif";
     project.write("sweep", &project.highwater(&format!("sweep folder --seeds 1..1 --json {outputs}")).stdout);
 
@@ -96,7 +99,6 @@ fn project() -> Project {
     project.write("lab.md", "```sh\nsleep 1\n```\n");
     project.write("compose.yml", "services:\n  kafka:\n    image: apache/kafka:4.1.0\n");
     project.write("a.yaml", "cluster:\n  brokers: 3\nsteps:\n  - wait: 1s\n");
-    project.write(SEGMENT, "");
     project
 }
 

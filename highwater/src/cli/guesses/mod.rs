@@ -70,7 +70,9 @@ fn misplaced(word: &str, words: &[String]) -> Option<String> {
 
 /// Returns the help for a word after `highwater list` that names a subject, and no scenario.
 pub fn for_listing(word: &str) -> Option<String> {
-    commands::advice(word).map(|advice| advice.replace("{}", "SCENARIO"))
+    commands::advice(word)
+        .filter(|_| !Path::new(word).exists())
+        .map(|advice| advice.replace("{}", "SCENARIO"))
 }
 
 fn has_scenario(word: &str) -> bool {

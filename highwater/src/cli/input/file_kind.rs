@@ -30,6 +30,7 @@ pub enum FileKind {
     /// What `--json` prints.
     JsonReport,
     History,
+    Trace,
     Page,
     Picture,
     Capture,
@@ -96,6 +97,7 @@ impl FileKind {
             _ if has_element(text, "<html") => FileKind::Page,
             _ if has_element(text, "<svg") => FileKind::Picture,
             _ if has_element(text, "<testsuite") => FileKind::CiReport,
+            _ if text.starts_with('#') && first_line.split(' ').nth(1) == Some("0ns") => FileKind::Trace,
             _ if is_scenario_in_yaml(text) => FileKind::ScenarioInYaml,
             _ if text.starts_with(';') || text.trim_start_matches(['[', '\n']).starts_with("{:") => {
                 FileKind::History
@@ -111,6 +113,11 @@ impl FileKind {
             let has_key = text.trim_start().starts_with(['{', '/']) && text.split('"').any(is_scenario_key);
             return if has_key { FileKind::Scenario } else { FileKind::Unknown };
         };
+
+        if !text.starts_with(['{', '[', '/']) {
+            // A mere number may be all that is left of another file.
+            return FileKind::Unknown;
+        }
 
         let has = |key: &str| root.field(key).is_some();
         if has("scenario") && has("digest") || has("reproduce") {

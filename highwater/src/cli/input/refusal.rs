@@ -110,6 +110,7 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
             ("a report in JSON", repeat_reported_run(bytes).unwrap_or_else(|| REPEAT_BY_HAND.to_owned()))
         }
         FileKind::History => ("a history of clients", format!("check it: highwater check {file}")),
+        FileKind::Trace => ("the trace of a run", "compare it with another trace, using `diff`".to_owned()),
         FileKind::Page => ("an HTML page", "open it in a browser".to_owned()),
         FileKind::Picture => ("a picture", "open it in a browser".to_owned()),
         FileKind::Capture => ("a packet capture", format!("open it: wireshark {file}")),

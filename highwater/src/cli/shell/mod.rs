@@ -20,7 +20,7 @@ use self::history::HistoryFile;
 use super::forecast::Forecast;
 use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
 use super::groups::seeds::OneSeed;
-use super::input::{Input, has_cluster_extension};
+use super::input::{Input, Stored, has_cluster_extension};
 use super::{import, out};
 
 mod clock;
@@ -73,6 +73,13 @@ fn open(files: &[PathBuf], edits: &Edits, seed: Option<u64>) -> Result<(Shell, O
         [one] if !has_cluster_extension(one) => Some(Input::plain(one)?),
         _ => None,
     };
+    if let Some(Input { argument, stored: Stored::Session { .. } | Stored::Record(_), .. }) = &input {
+        let file = scenario::text::quote_path(argument);
+        out::eprintln(&format!(
+            "note: the cluster starts anew, without the stored steps; `highwater run {file}` repeats those"
+        ));
+    }
+
     let seed = seed.or(input.as_ref().and_then(Input::seed)).unwrap_or_else(crate::source::random_seed);
     let shell = match &input {
         Some(input) => Shell::new(Some(edited_document(input, edits, seed)?), seed),

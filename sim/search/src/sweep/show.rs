@@ -344,7 +344,11 @@ fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
 /// Returns the lines that say what the verdict covers, and what it does not.
 pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
     let mut lines = Vec::new();
-    lines.extend(info.stop_reason().filter(|_| totals.runs < info.planned).map(str::to_owned));
+    let stop_reason = match (info.ended, totals.same_failure) {
+        (StopReason::Stopped, Some(_)) => Some("stopped at the first run with the recorded failure"),
+        _ => info.stop_reason(),
+    };
+    lines.extend(stop_reason.filter(|_| totals.runs < info.planned).map(str::to_owned));
     let nodes = plan.cases.first().and_then(|case| case.scenario.observed_nodes.as_ref());
     lines.extend(apache::scope_note(nodes, &Vec::from_iter(totals.later_kafka_versions.iter().cloned())));
     lines.extend(summary_of_counts(totals));
