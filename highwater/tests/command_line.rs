@@ -421,7 +421,8 @@ fn a_wrong_matrix_or_event_is_refused_with_a_remedy() {
         stderr(&output)
     };
     let sweep = ["sweep", "stop-broker-1", "--seeds", "1..2"];
-    assert!(refused(&[&sweep[..], &["--matrix", "x=1"]].concat()).contains("such as /topics/0/config"));
+    assert!(refused(&[&sweep[..], &["--matrix", "x"]].concat()).contains("such as acks=1,all"));
+    assert!(refused(&[&sweep[..], &["--matrix", "ack=1"]].concat()).contains("did you mean"));
     assert!(refused(&[&sweep[..], &["--matrix", "/no/such=1,2"]].concat()).contains("does not exist"));
     assert!(refused(&[&sweep[..], &["--matrix", "/limit=1h,1h"]].concat()).contains("the same case twice"));
     assert!(
