@@ -59,7 +59,8 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("import {}", &["compose.yml"]),
     ("broker --config {}", &[]),
     ("storage info --config {}", &[]),
-    ("test --options {}", &[]),
+    // Each line of a trace begins with `#`, so it is a valid file of comments.
+    ("test --options {} --from a --to b --print -- true", &["trace"]),
     ("test {}", &[]),
     ("explore {}", &[]),
     ("ctl {}", &[]),
