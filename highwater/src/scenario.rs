@@ -269,6 +269,9 @@ impl Scenario {
     }
 
     fn prepare(&self) -> Result<Arc<Prepared>, Error> {
+        #[cfg(madsim)]
+        check_threads_allowed()?;
+
         let variant = self.variant.as_deref();
         let (mut scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
         scenario.functions.extend(self.functions.clone());
@@ -317,6 +320,21 @@ impl Scenario {
             format!("error: two invariants are named {:?}\n  = help: rename one of them", repeated.name);
         Err(Error::new(ErrorKind::Invalid, message))
     }
+}
+
+/// A run needs a thread, which a test inside madsim's runtime may usually not start. Only an attempt shows whether it may.
+#[cfg(madsim)]
+fn check_threads_allowed() -> Result<(), Error> {
+    let start_thread = || std::thread::Builder::new().spawn(|| ()).is_ok();
+    if madsim::runtime::Handle::try_current().is_err()
+        || std::panic::catch_unwind(start_thread).unwrap_or(false)
+    {
+        return Ok(());
+    }
+
+    let help = "write `#[test] fn` in place of `#[madsim::test] async fn`, and pass async code to `Scenario::function`";
+    let message = format!("error: a scenario cannot run inside madsim's runtime\n  = help: {help}");
+    Err(Error::new(ErrorKind::Invalid, message))
 }
 
 impl fmt::Debug for Scenario {

@@ -134,6 +134,13 @@ fn nothing_is_written_that_would_mislead() {
 
 #[cfg(madsim)]
 #[test]
+fn inside_madsims_runtime_the_error_says_what_to_write() {
+    let error = madsim::runtime::Runtime::new().block_on(async { shop().run().unwrap_err() });
+    assert!(error.to_string().contains("write `#[test] fn`"), "{error}");
+}
+
+#[cfg(madsim)]
+#[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_failing_function_has_a_page_and_is_shrunk() {
     use highwater::Value;
