@@ -27,19 +27,15 @@ type Claim = (&'static str, i32, &'static str, &'static [&'static str]);
 /// In the order in which they run, since some use the files of earlier ones.
 #[rustfmt::skip]
 const QUICK: &[Claim] = &[
-    ("Run a first lab", 0, "kill broker-1 .* PASS", &[]),
-    ("Show the common options of a command; --help shows all", 0, "--seed .*--help", &[]),
+    ("Show the common options of a command; --help shows all", 0, "Usage: highwater run .* --seed ", &[]),
     ("Run a lab; the same seed gives the same run", 0, "^seed 7 .* PASS", &[]),
-    ("Write the run as a page", 0, "PASS", &["run.html"]),
     ("Compare the outcome with that of a safer setting", 0, "messages lost 500 0 .* all present", &[]),
     ("Change a setting, and keep the expectations", 0, "PASS .*linger.ms=20", &[]),
     ("List the labs, exercises and incidents", 0, "kill-broker-1", &[]),
     ("Print one, as a start for your own", 0, r#""kill": "broker-1""#, &[]),
     ("Start with three brokers and a controller", 0, "^seed ", &[]),
     ("Run a lab sheet on the cluster of its compose file", 0, "Created topic orders", &[]),
-    ("Write two labs to one file for a class", 0, "class.html", &["class.html"]),
     ("Grade a session that was saved with `save homework.json`", 0, "kill-broker-1: solved", &[]),
-    ("Show the run of one fault", 1, "kill broker-1", &[]),
     ("Check a history that `run --edn` or Jepsen wrote", 3, "duplicate", &[]),
     ("Accept duplicates", 0, "duplicate .* allowed", &[]),
     ("Answer three questions, and get my-scenario.json", 0, "Wrote", &["my-scenario.json"]),
@@ -48,11 +44,10 @@ const QUICK: &[Claim] = &[
     ("Print the schema for an editor", 0, r#"^\{ "\$schema""#, &[]),
     ("Print the reference of all keys", 0, "^# The scenario format", &[]),
     ("Search for a failure for ten minutes", 1, "highwater run mine.json --seed 1", &[]),
-    ("Reduce a recorded run", 0, "highwater run ", &[]),
     ("Repeat a run that `run --record run.rec` wrote", 3, "the same failure", &[]),
     ("Generate the ID that `storage format` needs", 0, "^[A-Za-z0-9_-]{22}$", &[]),
     ("Print a new ID", 0, "^[A-Za-z0-9_-]{22}$", &[]),
-    ("Format the only controller of a new cluster", 0, "Formatting", &["data/meta.properties"]),
+    ("Format the only controller of a new cluster", 0, "Formatted", &["data/meta.properties"]),
     ("See whether a node is formatted", 0, "MkU3OEVBNTcwNTJENDM2Qg", &[]),
     ("Print the records of a segment", 0, "payload: shop-0", &[]),
     ("Print the manual page", 0, r"\.TH ", &[]),
@@ -64,9 +59,14 @@ const QUICK: &[Claim] = &[
 const AFTER_FAILURE: &[Claim] =
     &[("Reduce the run of a seed that failed", 0, "highwater run small.json", &["small.json"])];
 
-/// These make dozens of runs, and so are left to a full sweep.
+/// These take a second or more each, and so are left to a full sweep.
 #[rustfmt::skip]
 const LONG: &[Claim] = &[
+    ("Run a first lab", 0, "kill broker-1 .* PASS", &[]),
+    ("Write the run as a page", 0, "PASS", &["run.html"]),
+    ("Write two labs to one file for a class", 0, "class.html", &["class.html"]),
+    ("Show the run of one fault", 1, "kill broker-1", &[]),
+    ("Reduce a recorded run", 0, "highwater run ", &[]),
     ("Write it to one file for a class", 0, "course.html", &["course.html"]),
     ("Find the cluster in this folder, and audit it", 1, "payments has only 2 replicas", &[]),
     ("Audit the cluster of a compose file", 1, "FAIL: ", &[]),

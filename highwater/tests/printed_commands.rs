@@ -117,7 +117,9 @@ fn each_command_of_a_labs_report_does_what_it_says() {
     let project = Project::with(&[]);
     // The full report has the commands of the default one, and those of all experiments.
     let verbose = sweeps::size("", " -v");
-    for name in sweeps::one_in(8, [names("labs"), names("incidents")].concat()) {
+    let everyday = ["acks-1-loses", "kill-broker-1"].map(String::from).to_vec();
+    for name in sweeps::size(everyday, [names("incidents"), names("labs")].concat()) {
+        println!("{name}");
         check_report(&project, &format!("highwater run {name} --seed 7{verbose}"));
     }
 }
