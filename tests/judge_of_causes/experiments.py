@@ -49,6 +49,11 @@ class RunResult:
         """Returns the brokers that the first steps have named as the coordinator and the active controller."""
         return re.findall(r"broker-\d+", " ".join(step["detail"] for step in self.report["steps"][1:3]))
 
+    def same_targets(self) -> tuple[str, ...]:
+        """Returns the arguments of `--set` with which faults hit the nodes of this run, even if their roles change."""
+        named = ((step["index"], re.search(r"broker-\d+", step["detail"])) for step in self.report["steps"][1:3])
+        return tuple(f"/steps/{index}/clock/node={node[0]}" for index, node in named if node)
+
 
 class Refused(Exception):
     """Highwater has refused the scenario or a setting."""

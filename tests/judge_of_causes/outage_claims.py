@@ -89,8 +89,8 @@ class Trial:
                 return Ruling.SECOND_FAULT_HIDES
 
         # With the other timers shortened, any timer would become the bottleneck. So this is no test for a timer.
-        bases = [Variation(settings=settings) for settings in setting_changes.short_timers(scenario)]
-        if not name.endswith(".ms") and any(self.is_confirmed_in(base, name, value) for base in bases):
+        short_timers = Variation(settings=setting_changes.short_timers(scenario) + self.experiments.original.same_targets())
+        if not name.endswith(".ms") and self.is_confirmed_in(short_timers, name, value):
             return Ruling.SECOND_TIMER_HIDES
         return self.refute()
 

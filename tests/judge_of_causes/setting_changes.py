@@ -48,13 +48,12 @@ SHORT_CLIENT_TIMERS = {
 }
 
 
-def short_timers(scenario: Json) -> list[tuple[str, ...]]:
-    """Returns two sets of arguments of `--set` that make a failover quick. The second can give the nodes other roles."""
-    of_nodes = [f"/cluster/config/{name}={value}" for name, value in SHORT_NODE_TIMERS.items()]
-    changes: list[str] = []
+def short_timers(scenario: Json) -> tuple[str, ...]:
+    """Returns the arguments of `--set` that make a failover quick."""
+    changes = [f"/cluster/config/{name}={value}" for name, value in SHORT_NODE_TIMERS.items()]
     for client, (kind,) in scenario["clients"].items():
         changes += [f"/clients/{client}/{kind}/config/{name}={value}" for name, value in SHORT_CLIENT_TIMERS.items()]
-    return [tuple(changes), (*changes, *of_nodes)]
+    return tuple(changes)
 
 
 def named_setting(cause: Json) -> tuple[str, str]:
