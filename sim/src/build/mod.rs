@@ -535,10 +535,17 @@ fn endpoint(text: &str) -> Option<Endpoint> {
     }
 }
 
-/// Converts a rate to integers, with a precision of 0.001 messages per second.
+/// Converts a rate to integers, with an error of at most one in a thousand.
 fn exact_rate(per_second: f64) -> Rate {
-    let messages = ((per_second * 1e3).round() as u64).max(1);
-    Rate { messages, per: Nanos::from_secs(1_000) }
+    const TOLERANCE: f64 = 1e-3;
+    /// Ten years outlast any run, and are far from overflowing.
+    const LONGEST_INTERVAL: Nanos = Nanos::from_secs(10 * 365 * 24 * 3600);
+
+    let thousandths = per_second * 1e3;
+    if (thousandths.round() - thousandths).abs() < TOLERANCE * thousandths {
+        return Rate { messages: thousandths.round() as u64, per: Nanos::from_secs(1_000) };
+    }
+    Rate { messages: 1, per: Nanos((1e9 / per_second).round() as u64).min(LONGEST_INTERVAL) }
 }
 
 /// Returns the process that reads all topics at the end of a run. It reports the whole records of `in_full`.
@@ -574,4 +581,17 @@ fn mirror_factory(scenario: &Scenario, client: &Client, spec: &MirrorSpec) -> Cl
     Arc::new(move |boot| {
         Ok(Process::Mirror(Box::new(Mirror::new(config.clone(), mutants, client::Rng::from_seed(boot.seed)))))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_rate_keeps_its_interval() {
+        for seconds in [1, 2, 60, 90, 3_600, 86_400] {
+            let rate = exact_rate(1.0 / seconds as f64);
+            assert_eq!(Nanos(rate.per.0 / rate.messages), Nanos::from_secs(seconds));
+        }
+    }
 }
