@@ -89,7 +89,7 @@ class Trial:
                 return Ruling.SECOND_FAULT_HIDES
 
         # With the other timers shortened, any timer would become the bottleneck. So this is no test for a timer.
-        short_timers = Variation(settings=setting_changes.short_timers(scenario))
+        short_timers = Variation(settings=setting_changes.short_timers(scenario) + self.experiments.original.same_targets())
         if not name.endswith(".ms") and self.is_confirmed_in(short_timers, name, value):
             return Ruling.SECOND_TIMER_HIDES
         return self.refute()
