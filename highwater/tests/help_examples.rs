@@ -68,7 +68,6 @@ const LONG: &[Claim] = &[
     ("Show the run of one fault", 1, "kill broker-1", &[]),
     ("Reduce a recorded run", 0, "highwater run ", &[]),
     ("Write it to one file for a class", 0, "course.html", &["course.html"]),
-    ("Find the cluster in this folder, and audit it", 1, "payments has only 2 replicas", &[]),
     ("Audit the cluster of a compose file", 1, "FAIL: ", &[]),
     ("Accept one risk, and allow outages of a minute", 1, "payments has only 2 replicas", &[]),
     ("Compare acks=1 and acks=all on three replicas", 0, " 1 1 3 no .* all 2 3 no .* 20 runs", &[]),
@@ -77,6 +76,10 @@ const LONG: &[Claim] = &[
     ("Run all scenarios of a folder, and allow no loss", 3, "lost", &["report.xml"]),
     ("Run twenty random scenarios, and keep their files", 0, "20 scenarios passed", &["generated/explore-20.json"]),
 ];
+
+/// This long one runs last, when the folder has only one cluster.
+const ONE_CLUSTER: &[Claim] =
+    &[("Find the cluster in this folder, and audit it", 1, "payments has only 2 replicas", &[])];
 
 /// Each runs until it is killed, and prints a line with this pattern.
 const SERVERS: [(&str, &str); 5] = [
@@ -229,7 +232,8 @@ fn at_port(words: &[String], port: &str) -> Vec<String> {
 
 #[test]
 fn every_example_has_a_claim() {
-    let mut claimed: Vec<&str> = [QUICK, AFTER_FAILURE, LONG].concat().iter().map(|claim| claim.0).collect();
+    let mut claimed: Vec<&str> =
+        [QUICK, AFTER_FAILURE, LONG, ONE_CLUSTER].concat().iter().map(|claim| claim.0).collect();
     claimed.extend(SERVERS.map(|server| server.0));
     claimed.extend(ON_CLUSTER.iter().map(|claim| claim.0));
     claimed.extend(NEEDS_OUTSIDE);
@@ -253,12 +257,12 @@ fn each_example_does_what_it_says() {
     let mut wrong: Vec<String> = QUICK.iter().filter_map(check).collect();
     project.write("my-scenario.json", &project.read("mine.json"));
     wrong.extend(AFTER_FAILURE.iter().filter_map(check));
-
-    // They describe no cluster that could be audited.
-    for node in ["node.properties", "server.properties"] {
-        std::fs::remove_file(project.path(node)).unwrap();
-    }
     wrong.extend(sweeps::size(&[][..], LONG).iter().filter_map(check));
+
+    for other in ["node.properties", "server.properties", "docker-compose.yml"] {
+        std::fs::remove_file(project.path(other)).unwrap();
+    }
+    wrong.extend(sweeps::size(&[][..], ONE_CLUSTER).iter().filter_map(check));
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
 
