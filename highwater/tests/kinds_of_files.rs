@@ -60,7 +60,7 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("broker --config {}", &[]),
     ("storage info --config {}", &[]),
     // Each line of a trace begins with `#`, so it is a valid file of comments.
-    ("test --options {} --from a --to b --print -- true", &["trace"]),
+    ("test --options {}", &["trace"]),
     ("test {}", &[]),
     ("explore {}", &[]),
     ("ctl {}", &[]),
@@ -70,8 +70,8 @@ const COMMANDS: &[(&str, &[&str])] = &[
 /// Their argument is a file to write, the name of a shell, or as in Kafka's tool.
 const OTHER_COMMANDS: [&str; 3] = ["new", "completions", "kafka-dump-log"];
 
-/// The errors of commands that have loaded a scenario, and need more than these small ones and this machine have.
-const LATER_ERRORS: [&str; 3] = ["nothing to shrink", "it is no lesson", "no-kafka"];
+/// The errors of commands that have loaded their file, and need more than these small ones and this machine have.
+const LATER_ERRORS: [&str; 4] = ["command is missing", "nothing to shrink", "it is no lesson", "no-kafka"];
 
 fn project() -> Project {
     let mut scenario = expects_leader(1);

@@ -86,6 +86,28 @@ const GUESSES: &[(&str, &str)] = &[
     ("run my.json --nemesis partition --time-limit 30", "chaos"),
     ("run my.json -s 42 -vv", "--seed "),
     ("run my.json --hmtl a", "--html "),
+    ("run run.html", "shows the command"),
+    ("inspect run.rec --json", "`highwater run run.rec`"),
+    ("replay run.rec --until 10s", "as long as its steps"),
+    ("logs --tail 20 run.rec", "`highwater run run.rec -v`"),
+    ("export run.rec --output scenario.json", "`highwater scenarios run.rec`"),
+    ("minimize my.json --seed 3", "`highwater shrink my.json`"),
+    ("run my.json --seed 1,4,9", "takes --seeds 1,4,9"),
+    ("run my.json --seed 100 --test-count 5", "--seeds is an option of `highwater sweep`"),
+    ("run -x my.json my.yaml", "--fail-fast is an option of `highwater sweep`"),
+    ("sweep my.json --param min.insync.replicas=1,2", "--matrix "),
+    ("compare run.rec report.json", "--what-if"),
+    ("run my.json --no-color", "NO_COLOR"),
+    ("run my.json --json out.json", "--json > out.json"),
+    ("run my.json --dry-run", "`highwater scenarios my.json`"),
+    ("run my.json --fault kill", "faults are steps"),
+    ("config my.yaml", "write it in JSON"),
+    ("fmt --check my.json", "my.json is a scenario"),
+    ("analyze history.edn --workload kafka", "\"analyze\" = help: history.edn is a history"),
+    ("describe kill-broker-1", "`highwater run kill-broker-1`"),
+    ("explain min.insync.replicas", "documentation describes its settings"),
+    ("init --from compose.yml", "highwater import compose.yml"),
+    ("dump run.rec --topic orders", "highwater replay run.rec"),
     ("sweep my.json --record a", "an option of `highwater run`"),
 ];
 
@@ -94,11 +116,14 @@ fn no_guess_is_sent_the_wrong_way() {
     let project = Project::with(&[("my.json", expects_leader(2))]);
     project.write("report.json", &project.highwater("run my.json --seed 1 --json --record run.rec").stdout);
     project.write("my.yaml", "cluster:\n  brokers: 3\nsteps:\n  - wait: 1s\n");
+    project.write("compose.yml", "services:\n  kafka:\n    image: apache/kafka:4.1.0\n");
+    project.highwater("run my.json --seed 1 -q --html run.html --edn history.edn");
 
     for (guess, help) in GUESSES {
         let printed = project.highwater(guess);
         printed.assert(2, &[help]);
-        assert!(!printed.stderr.contains("tip:") && !printed.stderr.contains("import"), "{printed:?}");
+        assert!(!printed.stderr.contains("tip:"), "{printed:?}");
+        assert_eq!(printed.stderr.contains("import"), help.contains("import"), "{printed:?}");
     }
 }
 

@@ -5,8 +5,10 @@ use std::path::Path;
 use clap::Command;
 use scenario::text::quote_argument;
 
-use super::{COMPARISONS, FAULTS, has_scenario, is_typo_of, look_up};
+use super::{COMPARISONS, FAULTS, has_scenario, is_setting, is_typo_of, look_up};
 use crate::cli::input::{self, FileKind};
+
+const SETTINGS: &str = "Apache Kafka's documentation describes its settings; `highwater run {} --seed 1 --what-if KEY=VALUE` shows what one does";
 
 /// Words that users try, and the command that does what they mean.
 #[rustfmt::skip]
@@ -36,7 +38,8 @@ const ADVICE: &[(&str, &str)] = &[
     ("invariants checkers", "docs/checkers.md lists the built-in invariants, and docs/invariants.md shows how to add your own"),
     ("explain why debug inspect analyze analyse describe info summary", "`highwater run {}` explains what happens in a run, and -v adds all details"),
     ("logs log timeline trace", "`highwater run {} -v` prints the events of each node"),
-    ("report export", "a run writes its own reports, as in `highwater run {} --html FILE`; there are also --json, --junit and --svg"),
+    ("export extract", "`highwater scenarios {}` prints the scenario, and `highwater run {} --html FILE` writes a page"),
+    ("report", "a run writes its own reports, as in `highwater run {} --html FILE`; there are also --json, --junit and --svg"),
     ("record save", "`highwater run {} --record FILE` writes a record"),
 ];
 
@@ -45,8 +48,10 @@ pub(super) fn advice(word: &str) -> Option<&'static str> {
 }
 
 pub(super) fn unknown(cli: &Command, word: &str, rest: &[String]) -> String {
-    let file = rest.first().filter(|next| !next.starts_with('-'));
+    let next = rest.first().filter(|next| !next.starts_with('-'));
+    let file = next.or_else(|| rest.iter().find(|later| Path::new(later).is_file()));
     let help = match (advice(word), command_for(cli, word, file)) {
+        _ if next.is_some_and(|next| is_setting(next)) => Some(SETTINGS.to_owned()),
         (Some(advice), _) => Some(advice.to_owned()),
         (None, Some(line)) => {
             let about = line.split(' ').next().and_then(|name| cli.find_subcommand(name)?.get_about());
@@ -63,7 +68,7 @@ pub(super) fn unknown(cli: &Command, word: &str, rest: &[String]) -> String {
     let is_explained = help.is_some() && (file.is_none() || has_scenario(unexplained));
     let of_file = input::purpose(Path::new(unexplained)).filter(|_| !is_explained);
 
-    let lines = help.into_iter().chain(of_file).chain(["`highwater --help` lists all commands".to_owned()]);
+    let lines = of_file.or(help).into_iter().chain(["`highwater --help` lists all commands".to_owned()]);
     lines.fold(format!("error: there is no command \"{word}\""), |text, line| {
         format!("{text}\n  = help: {line}")
     })

@@ -11,6 +11,7 @@ use std::path::Path;
 
 use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
+use scenario::SettingOwner;
 use scenario::text::quote_argument;
 
 use super::input::{self, Expected, FileKind};
@@ -54,6 +55,9 @@ pub fn explain(cli: &Command, error: &clap::Error, arguments: &[OsString]) -> Op
 /// Returns the error for a word for which the command has no place.
 fn misplaced(word: &str, words: &[String]) -> Option<String> {
     let help = match words[0].as_str() {
+        _ if words.windows(2).any(|pair| pair[0] == "--json" && pair[1] == word) && !has_scenario(word) => {
+            format!("--json prints to standard output: --json > {}", quote_argument(word))
+        }
         "compare" => COMPARISONS.to_owned(),
         "run" | "replay" if has_scenario(word) => "`highwater sweep` runs several scenarios".to_owned(),
         "run" | "replay" | "shrink" if word.parse::<u64>().is_ok() => {
@@ -73,6 +77,12 @@ pub fn for_listing(word: &str) -> Option<String> {
     commands::advice(word)
         .filter(|_| !Path::new(word).exists())
         .map(|advice| advice.replace("{}", "SCENARIO"))
+}
+
+/// Returns true for a setting of Kafka's nodes, topics or clients.
+fn is_setting(name: &str) -> bool {
+    // An unknown name counts as one of the nodes.
+    broker_core::config::node_key(name).is_some() || !matches!(SettingOwner::of(name), SettingOwner::Nodes)
 }
 
 fn has_scenario(word: &str) -> bool {

@@ -1,9 +1,8 @@
 //! Answers an option that a command does not have.
 
 use clap::{Arg, Command};
-use scenario::SettingOwner;
 
-use super::{FAULTS, is_typo_of, look_up};
+use super::{FAULTS, is_setting, is_typo_of, look_up};
 use crate::source;
 
 /// The most options that one error suggests.
@@ -22,7 +21,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("o format output-format report reporter open page", "html"),
     ("o format output-format report reporter xml junitxml", "junit"),
     ("o save", "record"),
-    ("D c config override property setting", "set"),
+    ("D c config override property setting param", "set"),
+    ("param vary grid", "matrix"),
     ("debug log-level logs explain timeline", "verbose"),
     ("silent", "quiet"),
     ("compare diff", "what-if"),
@@ -34,7 +34,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 #[rustfmt::skip]
 const ADVICE: &[(&str, &str)] = &[
     ("nemesis fault faults chaos kill inject", FAULTS),
-    ("timeout time-limit max-time duration time", "a run lasts as long as its steps, such as { \"wait\": \"30s\" }"),
+    ("timeout time-limit max-time duration time until", "a run lasts as long as its steps, such as { \"wait\": \"30s\" }"),
     ("invariant invariants", "invariants are a key of the scenario; docs/invariants.md has examples"),
     ("dry-run validate check", "every run validates its scenario first; `highwater scenarios {}` only validates and prints it"),
     ("shrink minimize", "`highwater shrink {} --seed N` reduces a failed run"),
@@ -80,8 +80,10 @@ fn help(cli: &Command, command: &Command, line: &str, name: &str) -> Option<Stri
 
     // The option of another command is no misspelling, unless it is a plural.
     let meant = synonyms.first().copied().unwrap_or(name);
-    let siblings = cli.get_subcommands().filter(|other| has(other, meant));
-    let siblings: Vec<String> = siblings.map(|other| format!("`highwater {}`", other.get_name())).collect();
+    let mut siblings: Vec<&Command> = cli.get_subcommands().filter(|other| has(other, meant)).collect();
+    siblings.sort_by_key(|other| !matches!(other.get_name(), "run" | "sweep"));
+    let siblings: Vec<String> =
+        siblings.iter().map(|other| format!("`highwater {}`", other.get_name())).collect();
     let is_alike = |long: &str| match name.len() {
         1 => long.starts_with(name),
         _ => {
@@ -110,11 +112,9 @@ fn in_scenario(command: &Command, name: &str) -> Option<String> {
     }
 
     let setting = if name == "min-isr" { "min.insync.replicas".to_owned() } else { name.replace('-', ".") };
-    let is_setting = name.contains('.')
-        || broker_core::config::topic_key(&setting).is_some()
-        || matches!(SettingOwner::of(&setting), SettingOwner::Clients);
+    let is_of_kafka = name.contains('.') || is_setting(&setting);
     let is_address = setting.starts_with("bootstrap");
-    (is_setting && !is_address).then(|| format!("to change a setting of Kafka, write --set {setting}=VALUE"))
+    (is_of_kafka && !is_address).then(|| format!("to change a setting of Kafka, write --set {setting}=VALUE"))
 }
 
 fn has(command: &Command, long: &str) -> bool {

@@ -111,7 +111,10 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
         }
         FileKind::History => ("a history of clients", format!("check it: highwater check {file}")),
         FileKind::Trace => ("the trace of a run", "compare it with another trace, using `diff`".to_owned()),
-        FileKind::Page => ("an HTML page", "open it in a browser".to_owned()),
+        FileKind::Page => (
+            "an HTML page",
+            "open it in a browser, where it shows the command that repeats each run".to_owned(),
+        ),
         FileKind::Picture => ("a picture", "open it in a browser".to_owned()),
         FileKind::Capture => ("a packet capture", format!("open it: wireshark {file}")),
         FileKind::CiReport => (
