@@ -1,7 +1,7 @@
-//! The memory without which a run cannot reach its last step.
+//! The memory without which a run cannot reach a verdict.
 //!
 //! A run is refused only on this bound, so it counts nothing that a seed, a fault or a setting could avoid. That leaves
-//! the partitions with which a cluster starts, and the values that a healthy cluster stores before the first fault.
+//! the partitions with which a cluster starts, and the values that a healthy cluster stores during the opening waits.
 //! `highwater/tests/forecast.rs` compares the bound with the memory of real runs.
 
 use scenario::{Client, ClientKind, Cluster, LinkSettings, Scenario};

@@ -18,11 +18,11 @@ pub(super) fn rounds(repeat: &Repeat) -> f64 {
     f64::from(repeat.times).max(repeat.each.len() as f64)
 }
 
-/// Returns the virtual seconds that pass with every seed before a step changes anything.
+/// Returns the virtual seconds that pass with every seed before a step can change anything or fail the run.
 pub(super) fn undisturbed_seconds(steps: &[Step]) -> f64 {
     let of_step = |step: &Step| match &step.verb {
         Verb::Wait(range) => Some(range.low.as_secs_f64()),
-        Verb::Expect(_) | Verb::Show(_) => Some(0.0),
+        Verb::Show(_) => Some(0.0),
         _ => None,
     };
     steps.iter().map_while(of_step).sum()

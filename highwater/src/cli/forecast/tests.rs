@@ -68,6 +68,13 @@ fn logs_are_no_reason_to_refuse_if_anything_can_keep_them_small() {
 }
 
 #[test]
+fn logs_after_a_step_that_can_fail_get_only_a_warning() {
+    let scenario = large_logs(&[r#"/steps/0={"expect":{"topic":"t","isr_size":2}}"#]);
+    let admission = Forecast::default().runs(&scenario, 1, 1).decide(&eight_cores("1GiB"), 1, None).unwrap();
+    assert!(admission.messages[0].starts_with("warning: "), "{admission:?}");
+}
+
+#[test]
 fn parallel_runs_share_the_memory() {
     let decide = |runs, jobs| {
         Forecast::default().runs(&large_logs(&[]), 1, runs).decide(&eight_cores("120GiB"), jobs, None)
