@@ -12,12 +12,18 @@ pub struct SeedSet {
 }
 
 /// Why a text is no set of seeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSeeds {
     #[error("expected the first and the last seed, such as 1..1000, or a list such as 5,8,20..30")]
     Syntax,
     #[error("the first seed {first} is greater than the last, {last}")]
     Reversed { first: u64, last: u64 },
+    #[error("a seed has no thousands separator: write {joined}")]
+    Separator { joined: String },
+    #[error(
+        "a comma here may separate thousands or seeds: write {joined} for the range, or {list} for the list"
+    )]
+    Ambiguous { joined: String, list: String },
 }
 
 impl SeedSet {
@@ -84,24 +90,51 @@ impl FromStr for SeedSet {
     type Err = InvalidSeeds;
 
     fn from_str(text: &str) -> Result<SeedSet, InvalidSeeds> {
-        let mut written = text.split(',').map(parse_range).collect::<Result<Vec<_>, _>>()?;
-        written.sort_unstable();
-
-        let mut ranges: Vec<(u64, u64)> = Vec::new();
-        for (first, last) in written {
-            match ranges.last_mut() {
-                Some((_, end)) if first <= end.saturating_add(1) => *end = last.max(*end),
-                _ => ranges.push((first, last)),
-            }
+        match (without_thousands_separators(text), parse_list(text)) {
+            (None, list) => list,
+            (Some(joined), Ok(list)) => Err(InvalidSeeds::Ambiguous { joined, list: list.to_string() }),
+            (Some(joined), Err(_)) => Err(InvalidSeeds::Separator { joined }),
         }
-        Ok(SeedSet { ranges })
     }
+}
+
+/// Returns `1..2500` for `1..2,500`. Returns `None` unless such a reading gives a valid range, so `5,108`,
+/// `5,108..110` and `1..2, 500` are lists.
+fn without_thousands_separators(text: &str) -> Option<String> {
+    const GROUP_DIGITS: usize = 3;
+    let is_one_number = |left: &&str, right: &&str| {
+        let before = left.bytes().rev().take_while(u8::is_ascii_digit).count();
+        let after = right.bytes().take_while(u8::is_ascii_digit).count();
+        (1..=GROUP_DIGITS).contains(&before) && after == GROUP_DIGITS
+    };
+    let join_range = |parts: &[&str]| {
+        let joined = parts.concat();
+        if joined.contains("..") && parse_range(&joined).is_ok() { joined } else { parts.join(",") }
+    };
+
+    let parts = Vec::from_iter(text.split(','));
+    let joined = Vec::from_iter(parts.chunk_by(is_one_number).map(join_range)).join(",");
+    (joined != text).then_some(joined)
+}
+
+fn parse_list(text: &str) -> Result<SeedSet, InvalidSeeds> {
+    let mut written = text.split(',').map(parse_range).collect::<Result<Vec<_>, _>>()?;
+    written.sort_unstable();
+
+    let mut ranges: Vec<(u64, u64)> = Vec::new();
+    for (first, last) in written {
+        match ranges.last_mut() {
+            Some((_, end)) if first <= end.saturating_add(1) => *end = last.max(*end),
+            _ => ranges.push((first, last)),
+        }
+    }
+    Ok(SeedSet { ranges })
 }
 
 /// Parses `7`, `1..5` or Rust's `1..=5`.
 fn parse_range(text: &str) -> Result<(u64, u64), InvalidSeeds> {
     let text = text.trim();
-    // The 000 of `1..10,000` is part of a number with a thousands separator, and must not pass for seed 0.
+    // The 000 of `10,000` is part of a number with a thousands separator, and must not pass for seed 0.
     if text.len() > 1 && text.starts_with('0') && !text.contains("..") {
         return Err(InvalidSeeds::Syntax);
     }
@@ -115,11 +148,15 @@ fn parse_range(text: &str) -> Result<(u64, u64), InvalidSeeds> {
 /// Writes the set as `--seeds` takes it. One seed alone is a range, since a bare number would read as a count.
 impl fmt::Display for SeedSet {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_list = self.ranges.len() > 1;
-        let parts = self.ranges.iter().map(|(first, last)| {
-            if is_list && first == last { first.to_string() } else { format!("{first}..{last}") }
-        });
-        formatter.write_str(&parts.collect::<Vec<_>>().join(","))
+        let written = |has_bare_seeds: bool| {
+            let parts = self.ranges.iter().map(|(first, last)| {
+                if has_bare_seeds && first == last { first.to_string() } else { format!("{first}..{last}") }
+            });
+            Vec::from_iter(parts).join(",")
+        };
+
+        let is_clear_list = self.ranges.len() > 1 && without_thousands_separators(&written(true)).is_none();
+        formatter.write_str(&written(is_clear_list))
     }
 }
 
@@ -142,6 +179,23 @@ mod tests {
     fn mistakes_are_refused() {
         for text in ["", "5,", ",5", "1..", "1-5", "5..1", "1..2..3", "5 8", "1..10,000", "-1"] {
             assert!(text.parse::<SeedSet>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_thousands_separator_in_a_range_is_refused() {
+        for text in ["1..2,500", "1..=2,500", "1,500..2000", "1,000..2000", "1..1,250,500", "7,10..12,500"] {
+            assert!(text.parse::<SeedSet>().unwrap_err().to_string().contains("thousands"), "{text}");
+        }
+        let help = "1..2,500".parse::<SeedSet>().unwrap_err().to_string();
+        assert!(help.contains("1..2500") && help.contains("1..2,500..500"), "{help}");
+    }
+
+    #[test]
+    fn printed_lists_are_read_back() {
+        for (text, count) in [("5,108", 2), ("5,108..110", 4), ("1..2, 500", 3), ("1, 999..2000", 1003)] {
+            assert_eq!(seeds(text).count(), count);
+            assert_eq!(seeds(&seeds(text).to_string()), seeds(text));
         }
     }
 
