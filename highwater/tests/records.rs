@@ -140,3 +140,38 @@ fn a_saved_failure_is_compared_like_a_record() {
         Project::with(&[("a.json", scenario)]).highwater("run a.json -q").assert(code, &[text]);
     }
 }
+
+#[test]
+fn the_sweep_of_a_saved_failure_compares_and_stops_at_any_failure() {
+    for (finding, text) in
+        [("cannot-run", "the same failure in 1 of"), ("lost-write", "not reproduced in any run")]
+    {
+        let mut scenario = expects_leader(2);
+        scenario["saved_failure"] = saved_failure(finding);
+        let project = Project::with(&[("a.json", scenario)]);
+
+        let sweep = "sweep a.json --seeds 1..3 --jobs 1 --until-violation";
+        project.highwater(sweep).assert(1, &[text]);
+        assert_eq!(project.highwater(&format!("{sweep} --json")).json()["done"], 1);
+    }
+}
+
+#[test]
+fn shrink_says_if_the_recorded_failure_is_not_reproduced() {
+    let project = recorded(expects_leader(2), "-q");
+    let shrink = || project.highwater("shrink r --jobs 1 --budget 1s");
+    assert!(!shrink().stderr.contains("not reproduced"));
+
+    let warning = ["not reproduced", "highwater sweep r --seeds 1..1000 --until-violation"];
+    rewrite(&project, json!({ "finding": { "kind": "loss" } }));
+    shrink().assert(0, &warning);
+    rewrite(&project, json!({ "overrides": [r#"/steps=[{"wait":"1s"}]"#] }));
+    shrink().assert(2, &warning);
+}
+
+#[test]
+fn an_option_that_changes_nothing_keeps_the_comparison() {
+    let project = recorded(loses_ten_messages(), "-q --fail-on-loss");
+    project.highwater("replay r -q --fail-on-loss").assert(3, &["the same failure;"]);
+    assert!(project.highwater("replay r --json --set acks=all").json()["replay"].is_null());
+}

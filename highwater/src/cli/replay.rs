@@ -5,14 +5,13 @@ use reports::replay::{ReplayReport, ReplayResult};
 use scenario::Scenario;
 use scenario::text::quote_path;
 use search::sweep::failure_id::FailureId;
-use service_test::saved_failure::has_missed_fault;
 use sim::runner::Outcome;
 
 use super::input::{Input, Stored};
 use super::out;
 use super::record::{Record, RecordedKafka};
 
-/// The number of seeds of the sweep that looks for a failure. It ends at the first that has the failure.
+/// The number of seeds of the sweep that looks for a failure.
 const SEARCHED_SEEDS: u64 = 1000;
 /// The same for programs and for Apache Kafka, whose runs take seconds each.
 const SEARCHED_SLOW_SEEDS: u64 = 100;
@@ -33,7 +32,7 @@ pub enum Repetition {
 impl Repetition {
     /// Says on standard error if another build has recorded the run. `overrides` are all that `scenario` has.
     pub fn of(input: &Input, scenario: &Scenario, overrides: &[String], seed: u64) -> Repetition {
-        if overrides != input.overrides(&[]) || scenario.variant.as_deref() != input.variant(None) {
+        if !is_stored_scenario(input, scenario, overrides) {
             return Repetition::None;
         }
 
@@ -69,9 +68,10 @@ impl Repetition {
             let seeds = if is_slow { SEARCHED_SLOW_SEEDS } else { SEARCHED_SEEDS };
             let file = quote_path(&input.argument);
             let permission = scenario.allow_flag();
-            replay.sweep = Some(format!(
-                "highwater sweep {file} --seeds 1..{seeds} --until-violation{permission}{kafka}"
-            ));
+            // Only the sweep of a record would go on after another failure.
+            let until = if input.record().is_some() { " --until-violation" } else { "" };
+            replay.sweep =
+                Some(format!("highwater sweep {file} --seeds 1..{seeds}{until}{permission}{kafka}"));
         }
         outcome.report.scope.replay = Some(Box::new(replay));
     }
@@ -91,6 +91,19 @@ impl Repetition {
             ));
         }
     }
+}
+
+/// Returns true if the options have changed nothing. `overrides` are all that `scenario` has.
+pub fn is_stored_scenario(input: &Input, scenario: &Scenario, overrides: &[String]) -> bool {
+    let variant = input.variant(None);
+    if input.seed().is_none() || scenario.variant.as_deref() != variant {
+        return false;
+    }
+
+    // Equal JSON values may have their clients in another order, which makes another run.
+    let text = |overrides: &[String]| input.file.document(variant, overrides).ok().map(|it| it.to_string());
+    let stored = input.overrides(&[]);
+    overrides == stored || text(overrides) == text(&stored)
 }
 
 fn check_digest(record: &Record, scenario: &Scenario, outcome: &mut Outcome) {
@@ -113,16 +126,13 @@ fn check_digest(record: &Record, scenario: &Scenario, outcome: &mut Outcome) {
 /// Returns `None` if the input does not say how its run has ended.
 fn compare(input: &Input, outcome: &Outcome) -> Option<ReplayReport> {
     let report = &outcome.report;
-    let mut found = FailureId::all_of(outcome);
+    let found = match input.saved_failure() {
+        Some(_) => FailureId::all_except_missed_fault(outcome),
+        None => FailureId::all_of(outcome),
+    };
     let (recorded_verdict, same_digest) = match &input.stored {
         Stored::Record(record) => (record.verdict.clone(), record.trail == outcome.trail),
-        Stored::Failure(failure) => {
-            // Its faults have all fired, so a fault that does not is never the saved failure.
-            if has_missed_fault(report) {
-                found.retain(|found| *found != FailureId::of_verdict(report.verdict));
-            }
-            (None, failure.digest == report.digest)
-        }
+        Stored::Failure(failure) => (None, failure.digest == report.digest),
         Stored::Nothing | Stored::Session { .. } => return None,
     };
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use reports::{RunReport, Verdict};
 use scenario::{Scenario, ScenarioFile};
-use service_test::saved_failure::{SavedFailure, Timing, has_missed_fault};
+use search::sweep::failure_id::has_missed_fault;
+use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunOptions};
 

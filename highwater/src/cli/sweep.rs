@@ -131,8 +131,9 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
                 failed = Some(why);
                 return ControlFlow::Break(());
             }
-            // The sweep of a record looks for its failure, and not for any.
-            let is_sought = line.same_failure.unwrap_or(line.verdict != Verdict::Pass);
+            // The sweep of a record looks for its failure, and not for any. A saved failure is a test like any scenario.
+            let is_recorded_failure = line.same_failure.filter(|_| !plan.cases[line.case].is_saved_failure);
+            let is_sought = is_recorded_failure.unwrap_or(line.verdict != Verdict::Pass);
             let should_stop =
                 args.stopping.fail_fast && line.verdict != Verdict::Pass || args.until_violation && is_sought;
             if should_stop || out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

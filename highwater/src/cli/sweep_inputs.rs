@@ -169,7 +169,8 @@ fn cases_of(args: &SweepArgs, input: &Input) -> Result<Vec<Case>, Error> {
 
     let mut cases = plan::cases(&variants, &changes.edits.overrides, &args.matrix, &arguments, apply)?;
     for case in &mut cases {
-        case.recorded_failure = input.record().and_then(|record| record.finding.clone());
+        case.recorded_failure = input.failure();
+        case.is_saved_failure = input.saved_failure().is_some();
     }
 
     let mut names = BTreeSet::new();

@@ -10,8 +10,6 @@ mod episodes;
 pub mod folder;
 mod surroundings;
 
-use reports::scope::Unapplied;
-use reports::{RunReport, Verdict};
 use scenario::Scenario;
 use scenario::format::saved_failure::KEY;
 use search::sweep::failure_id::FailureId;
@@ -193,11 +191,4 @@ impl SavedFailure {
             format!("This run differs from the recorded one. Changed since then: {}.", changed.join(", "))
         }
     }
-}
-
-/// Returns true if a run has failed only because an intercept has never fired.
-pub fn has_missed_fault(report: &RunReport) -> bool {
-    report.verdict == Verdict::Expectation
-        && report.steps.iter().all(|step| step.held == Some(true))
-        && report.scope.unapplied_faults.iter().any(|fault| fault.reason == Unapplied::NeverFired)
 }

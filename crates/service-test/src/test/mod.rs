@@ -129,6 +129,7 @@ impl Test {
         let case = Case {
             member: None,
             recorded_failure: None,
+            is_saved_failure: false,
             scenario: Arc::new(scenario),
             variant: None,
             matrix: Map::new(),

@@ -6,7 +6,8 @@
 use std::fmt::{self, Display};
 
 use checkers::Detail;
-use reports::Verdict;
+use reports::scope::Unapplied;
+use reports::{RunReport, Verdict};
 use serde::{Deserialize, Serialize};
 use sim::runner::experiment::Ending;
 use sim::runner::{Mismatch, Outcome, RunFailure};
@@ -71,6 +72,16 @@ impl FailureId {
         all
     }
 
+    /// Like [`FailureId::all_of`], for the run of a saved failure. Its faults had all fired, so a fault that does not
+    /// is never that failure.
+    pub fn all_except_missed_fault(outcome: &Outcome) -> Vec<FailureId> {
+        let mut all = FailureId::all_of(outcome);
+        if has_missed_fault(&outcome.report) {
+            all.retain(|found| *found != FailureId::of_verdict(outcome.report.verdict));
+        }
+        all
+    }
+
     pub fn of_verdict(verdict: Verdict) -> FailureId {
         FailureId::Verdict { name: verdict.name().to_owned() }
     }
@@ -132,6 +143,13 @@ impl FailureId {
             mistake: finding.and_then(|finding| mistake_name(&finding.violation.detail)),
         }
     }
+}
+
+/// Returns true if a run has failed only because an intercept has never fired.
+pub fn has_missed_fault(report: &RunReport) -> bool {
+    report.verdict == Verdict::Expectation
+        && report.steps.iter().all(|step| step.held == Some(true))
+        && report.scope.unapplied_faults.iter().any(|fault| fault.reason == Unapplied::NeverFired)
 }
 
 /// Returns the name that films have for a program's mistake, with hyphens as in the names of checkers.

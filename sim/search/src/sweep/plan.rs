@@ -71,8 +71,10 @@ pub struct Case {
     pub cell: Vec<String>,
     /// The options of `highwater run` that select this case.
     pub arguments: String,
-    /// The failure that the sweep of a record looks for.
+    /// The failure that the sweep of a record or of a saved failure looks for.
     pub recorded_failure: Option<FailureId>,
+    /// True if `highwater test` has saved the scenario.
+    pub is_saved_failure: bool,
 }
 
 impl Case {
@@ -201,6 +203,7 @@ pub fn cases<E>(
             cases.push(Case {
                 member: None,
                 recorded_failure: None,
+                is_saved_failure: false,
                 scenario: Arc::new(scenario),
                 variant: variant.clone(),
                 matrix,
@@ -289,10 +292,15 @@ impl Plan {
         let reproduce = self.reproduce(seed, case);
         let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
         let recorded = self.cases[case].recorded_failure.as_ref();
+        let failures_of = if self.cases[case].is_saved_failure {
+            FailureId::all_except_missed_fault
+        } else {
+            FailureId::all_of
+        };
         match runner::run(&self.cases[case].scenario, &options) {
             Ok(outcome) => Ok(RunSummary {
                 failure: FailureKind::of(&outcome),
-                same_failure: recorded.map(|failure| failure.is_among(&FailureId::all_of(&outcome))),
+                same_failure: recorded.map(|failure| failure.is_among(&failures_of(&outcome))),
                 ..RunSummary::from_report(case, &outcome.report)
             }),
             Err(RunError::Crash(crash)) => {

@@ -363,7 +363,7 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
                 }
                 None => "not reproduced in any run".to_owned(),
             };
-            lines.push(cases[0].label(&format!("{result}: the record failed with {failure}")));
+            lines.push(cases[0].label(&format!("{result}: the recorded run failed with {failure}")));
         }
 
         let missed = totals.sometimes_missed_in(cases);
