@@ -175,3 +175,38 @@ fn an_option_that_changes_nothing_keeps_the_comparison() {
     project.highwater("replay r -q --fail-on-loss").assert(3, &["the same failure;"]);
     assert!(project.highwater("replay r --json --set acks=all").json()["replay"].is_null());
 }
+
+#[test]
+fn an_audit_takes_the_recorded_seed_and_hides_passwords() {
+    let project = recorded(loses_ten_messages(), "-q");
+    rewrite(&project, json!({ "seed": 42 }));
+    for (option, seeds) in [("", "--seeds 42..42"), (" --seed 3", "--seeds 3..3")] {
+        let line = format!("audit r --set ssl.keystore.password=SEKRET99 --replay kill-broker-1{option}");
+        let printed = project.highwater(&line);
+        let text = format!("{}{}", printed.stdout, printed.stderr);
+        assert!(text.contains(seeds) && !text.contains("SEKRET99"), "{text}");
+    }
+}
+
+#[test]
+fn a_printed_password_gets_a_warning() {
+    let project = recorded(expects_leader(1), "-q");
+    assert_eq!(project.highwater("scenarios r").stderr, "");
+    rewrite(&project, json!({ "overrides": ["ssl.keystore.password=SEKRET99"] }));
+    assert!(project.highwater("scenarios r").stderr.contains("with its passwords"));
+}
+
+#[test]
+fn a_seed_for_a_film_gets_a_warning() {
+    let project = recorded(expects_leader(1), "-q --film film.json");
+    project
+        .highwater("page film.json --films-only --seed 3")
+        .assert(0, &["--seed does not apply to film.json"]);
+}
+
+#[test]
+fn a_saved_session_brings_its_seed() {
+    let mut session = expects_leader(1);
+    session["from"] = json!("highwater shell --seed 42");
+    assert_eq!(Project::with(&[("a.json", session)]).highwater("run a.json --json").json()["seed"], 42);
+}

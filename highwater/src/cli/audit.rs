@@ -38,8 +38,8 @@ const SET_HELP: &str = "Change a setting of all nodes or topics (min.insync.repl
     (/topics/0/partitions=3); may be repeated. An audit uses its own clients, whose settings cannot be changed";
 
 /// Options of `highwater audit`.
-#[derive(Args, Debug)]
-#[command(mut_arg("seeds", |arg| arg.help("The seeds for every fault, such as 1..10 or 5,8 [default: 1..1]")))]
+#[derive(Args, Clone, Debug)]
+#[command(mut_arg("seeds", |arg| arg.help("The seeds for every fault, such as 1..10 or 5,8 [default: that of a stored run, or 1]")))]
 #[command(mut_arg("overrides", |arg| arg.help(SET_HELP).long_help(None)))]
 pub struct AuditArgs {
     /// A scenario, a folder to search, or the files that `import` takes; only the cluster, its topics and its groups count
@@ -93,6 +93,7 @@ fn parse_max_outage(text: &str) -> Result<Duration, String> {
 /// Runs every fault, tries remedies for what fails, and prints the findings.
 pub fn audit(args: &AuditArgs) -> u8 {
     let result = prepare(args).and_then(|(audit, input)| {
+        let args = &AuditArgs { seeds: args.seeds.or_seed(input.scenario.seed()), ..args.clone() };
         if let Some(name) = &args.replay {
             return replay(args, &audit, find_fault(&audit, name)?);
         }
@@ -233,13 +234,14 @@ fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
     })
 }
 
-/// Returns the command line with the options that change a run.
-fn command(args: &AuditArgs) -> String {
+/// Returns the command line with the options that change a run, and without secrets.
+fn command(args: &AuditArgs, audit: &Audit) -> String {
     let mut words = vec!["highwater audit".to_owned()];
     words.extend(args.files.iter().map(|path| quote_path(path)));
     words.extend(args.cluster.iter().map(|name| format!("--cluster {}", quote_argument(name))));
     words.extend(args.edits.variant.iter().map(|name| format!("--variant {}", quote_argument(name))));
-    words.extend(args.edits.overrides.iter().map(|set| format!("--set {}", quote_argument(set))));
+    let overrides = args.edits.overrides.iter().map(|set| audit.scenario.secrets.hide(set));
+    words.extend(overrides.map(|set| format!("--set {}", quote_argument(&set))));
     words.extend(skipped_probes(args).iter().map(|probe| format!("--skip {}", probe.name())));
     if Some(args.max_outage) != units::duration(DEFAULT_MAX_OUTAGE) {
         words.push(format!("--max-outage {}", args.max_outage));
@@ -260,7 +262,7 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
     let seed = args.seed_set().first();
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",
-        command(args),
+        command(args, audit),
         quote_argument(&fault.name()),
         args.kafka.arguments()
     );
@@ -323,7 +325,7 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
     let summary = Summary {
         audit: &audit,
         diagnosis: &diagnosis,
-        command: command(args),
+        command: command(args, &audit),
         planned,
         skipped: &args.skip,
     };

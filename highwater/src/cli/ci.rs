@@ -10,7 +10,7 @@ use super::files;
 use crate::{Error, ErrorKind};
 
 /// Options for CI systems.
-#[derive(Args, Debug, Default)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct CiArgs {
     /// Write a JUnit XML report to this file
     #[arg(long, value_name = "FILE")]

@@ -42,6 +42,12 @@ pub fn show(name: &str) -> u8 {
 
     match Input::plain(Path::new(name)).and_then(|input| input.flattened(None, &[])) {
         Ok(file) => {
+            // With its secrets hidden, the copy would make another run.
+            if scenario::secrets::hide(&file.text) != file.text.as_str() {
+                super::out::eprintln(
+                    "warning: this scenario is printed with its passwords and environment variables; check it before you share it",
+                );
+            }
             super::out::plain(&file.text);
             0
         }

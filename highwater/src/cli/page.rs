@@ -106,7 +106,15 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
                     path.display()
                 ));
             }
-            Some(film) => films.push(film?),
+            Some(film) => {
+                films.push(film?);
+                if args.runs.seed.given.is_some() {
+                    let path = path.display();
+                    out::eprintln(&format!(
+                        "warning: --seed does not apply to {path}, since a film is not run again"
+                    ));
+                }
+            }
             None => {
                 let input = kafka
                     .load_input(path, changes.programs, &changes.edits.overrides)

@@ -19,7 +19,7 @@ use crate::{Error, ErrorKind};
 pub const HEADING: &str = "Nodes";
 
 /// The options of the commands that can run their nodes as Apache Kafka.
-#[derive(clap::Args, Debug, Default)]
+#[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = HEADING)]
 pub struct KafkaArgs {
     /// Run the nodes as the Apache Kafka that is installed in DIR (needs Java)

@@ -7,7 +7,7 @@ use crate::cli::ci::CiArgs;
 pub const HEADING: &str = "Reports";
 
 /// `--html` follows these in each command, since it names a file for one run and a directory for many.
-#[derive(clap::Args, Debug, Default)]
+#[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = HEADING)]
 #[group(skip)]
 pub struct ReportArgs {

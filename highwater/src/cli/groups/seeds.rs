@@ -65,6 +65,12 @@ impl ManySeeds {
         self.seeds.as_ref().or(self.seed.as_ref()).cloned()
     }
 
+    /// Returns these options with `seed`, unless the user has chosen seeds.
+    pub fn or_seed(&self, seed: Option<u64>) -> ManySeeds {
+        let seeds = self.given().or_else(|| seed.map(|seed| SeedSet::range(seed, seed)));
+        ManySeeds { seeds, seed: None, ..*self }
+    }
+
     pub fn or_default(&self) -> SeedSet {
         self.given().unwrap_or_else(|| SeedSet::range(1, DEFAULT_LAST_SEED))
     }
