@@ -40,11 +40,11 @@ pub fn pointer_for(name: &str) -> Option<&'static str> {
 }
 
 /// Returns the error for an override such as `brokers=5`, to which the most similar setting would be no help.
-fn not_a_setting(change: &str) -> Option<Error> {
+pub(crate) fn not_a_setting(flag: &str, change: &str) -> Option<Error> {
     let (key, value) = change.split_once('=')?;
     let option = quote_argument(&format!("{}={value}", pointer_for(key)?)).to_string();
     let message = format!(
-        "error: --set {change}: {key} is no setting of Kafka\n  = help: that is a value of the scenario: --set {option}"
+        "error: {flag} {change}: {key} is no setting of Kafka\n  = help: that is a value of the scenario: {flag} {option}"
     );
     Some(Error::new(ErrorKind::Invalid, message))
 }
@@ -66,7 +66,7 @@ pub fn apply(
     let mut scenario = file.with_overrides(variant, &overrides).map_err(|error| {
         overrides
             .iter()
-            .find_map(|change| not_a_setting(change))
+            .find_map(|change| not_a_setting("--set", change))
             .unwrap_or_else(|| Error::from_options(error))
     })?;
     if !mutants.is_empty() {

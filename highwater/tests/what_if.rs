@@ -41,6 +41,55 @@ fn an_expectation_that_the_original_fails_is_kept() {
 }
 
 #[test]
+fn only_what_the_original_has_checked_and_met_is_set_aside() {
+    let wait = json!({ "wait": "1s" });
+    let unmet = expects_leader(2)["steps"][0].clone();
+    let list = "kafka-topics --bootstrap-server broker-1:9092 --list";
+    let harmless = "--what-if num.partitions=2";
+
+    for (steps, options) in [
+        (json!([{ "command": list, "background": "bg", "prints": ["NEVER"] }, wait]), harmless),
+        (json!([{ "intercept": { "api": "DeleteTopics", "do": "hold" } }, wait]), harmless),
+        (json!([{ "repeat": { "times": 3, "steps": [wait] } }, unmet]), "--what-if /steps/0/repeat/times=2"),
+        (expects_leader(1)["steps"].clone(), "--what-if /steps/0/expect/leader=2"),
+        (
+            json!([{ "kill": { "follower_of": "orders-0" } }]),
+            "--set /topics/0/assignment=[[1,2]] --what-if /topics/0/assignment=[[1]]",
+        ),
+    ] {
+        let mut scenario = expects_leader(1);
+        scenario["clients"] = json!({ "shop": { "producer": { "topic": "orders", "count": 1 } } });
+        let project = with(scenario, "steps", steps);
+        project.highwater(&format!("run s.json --seed 1 -q {options} --film f.json")).assert(1, &[]);
+        assert!(!project.read("f.json").contains("/what_if=true"), "{options}");
+    }
+
+    // The original ends at its first step, and never reaches these.
+    for (finally, code) in
+        [(expects_leader(1)["steps"][0].clone(), 1), (json!({ "violations": ["lost-write"] }), 3)]
+    {
+        with(expects_leader(2), "finally", finally)
+            .highwater(&format!("run s.json -q {OTHER_LEADER}"))
+            .assert(code, &[]);
+    }
+}
+
+#[test]
+fn every_verdict_counts_what_was_set_aside() {
+    let mut finally = expects_leader(2)["steps"][0].clone();
+    finally["violations"] = json!(["lost-write"]);
+    let project = with(expects_leader(2), "finally", finally);
+
+    for command in ["run s.json --json", "sweep s.json --seeds 1..1"] {
+        project
+            .highwater(&format!("{command} --set /what_if=true"))
+            .assert(0, &["3 unmet expectations set aside"]);
+    }
+    let names = "Set aside: step 0, finally.expect (orders-0: leader 2), the required lost-write.";
+    project.highwater("run s.json -q --set /what_if=true").assert(0, &[names]);
+}
+
+#[test]
 fn an_invariant_is_kept() {
     let invariant = json!([{ "name": "first", "always": { "partition": "orders-0", "leader": 1 } }]);
     let printed =
@@ -79,6 +128,7 @@ fn only_an_explicit_ban_fails_a_loss_that_kafka_allows() {
 #[test]
 fn a_mistake_names_the_option() {
     let project = Project::with(&[("s.json", expects_leader(1))]);
+    project.highwater("run s.json --what-if brokers=5").assert(2, &["--what-if", "/cluster/brokers=5"]);
     project.highwater("run s.json --what-if acks").assert(2, &["--what-if acks: expected KEY=VALUE"]);
     project.highwater("run s.json --what-if num.partitions=2 --record r").assert(2, &["cannot be used with"]);
 }

@@ -52,7 +52,7 @@ pub use program::{
 pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
-pub use what_if::{ComparedRow, SideBySide, WhatIfReport};
+pub use what_if::{ComparedRow, FinalCheck, SideBySide, WhatIfReport};
 
 /// The `actor` of the timeline entries and decisive events that report a violation.
 pub const CHECKER: &str = "checker";

@@ -133,6 +133,9 @@ pub struct Counts {
     /// The differences from the real cluster. All runs of a sweep have the same ones, so they are not summed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub differences: u64,
+    /// The expectations that did not hold, and that a what-if has set aside.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub set_aside: u64,
     /// The totals of the programs with a `delivery`, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub results: Option<ResultCounts>,
@@ -181,6 +184,7 @@ impl Counts {
             (&mut self.missed, other.missed),
             (&mut self.not_mirrored, other.not_mirrored),
             (&mut self.idle_clients, other.idle_clients),
+            (&mut self.set_aside, other.set_aside),
             (&mut self.faults, other.faults),
             (&mut self.applied_faults, other.applied_faults),
         ] {
@@ -212,6 +216,9 @@ impl Counts {
             0 => "no faults".to_owned(),
             all => format!("{} of {} faults applied", thousands(self.applied_faults), thousands(all)),
         });
+        if self.set_aside > 0 {
+            parts.push(format!("{} set aside", crate::plain::counted(self.set_aside, "unmet expectation")));
+        }
         parts.extend(differences(self.differences));
         parts.join("; ")
     }
@@ -256,6 +263,7 @@ impl RunReport {
             faults: self.scope.faults(),
             applied_faults: self.scope.applied_faults,
             differences: self.scope.differences.len() as u64,
+            set_aside: self.unsettled.set_aside.len() as u64,
             results: self.result_counts(),
         }
     }

@@ -19,8 +19,10 @@ pub struct Unsettled {
     pub violation: Option<usize>,
     /// True if a violation that `finally.violations` requires is missing.
     pub lacks_violation: bool,
-    /// The index of the entry of `finally.expect` that did not hold.
-    pub final_expectation: Option<usize>,
+    /// The checks after the last step that were made, and have held.
+    pub met_final_checks: Vec<crate::FinalCheck>,
+    /// Names each expectation that did not hold, and that a what-if has set aside.
+    pub set_aside: Vec<String>,
 }
 
 impl RunReport {

@@ -1,5 +1,14 @@
 //! The outcome of a what-if beside that of its original run.
 
+/// An expectation that is checked after the last step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FinalCheck {
+    InterceptsFired,
+    BackgroundCommands,
+    /// An index in `finally.expect`.
+    Expectation(usize),
+}
+
 /// What a report says about another run of the same seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WhatIfReport {
@@ -21,6 +30,11 @@ pub struct SideBySide {
 }
 
 impl crate::RunReport {
+    /// Returns true if a checker or an invariant with this name has a violation.
+    pub fn has_violation(&self, name: &str) -> bool {
+        self.violations.iter().any(|found| found.name == name || found.invariant() == Some(name))
+    }
+
     /// Returns the command to which the options of a what-if can be added. A run of the library may have none.
     pub fn run_command(&self) -> Option<&str> {
         let is_command =

@@ -66,7 +66,14 @@ impl WhatIfArgs {
 
     /// Returns the overrides that the changed run has after those of the original.
     pub fn overrides(&self) -> Vec<String> {
-        self.what_if.iter().cloned().chain((!self.what_if.is_empty()).then(|| MARK.to_owned())).collect()
+        self.what_if.clone()
+    }
+
+    /// Returns the overrides for a film. The mark sets all expectations aside, so a run that fails one does not get it.
+    pub fn marked(&self, overrides: &[String], report: &RunReport) -> Vec<String> {
+        let is_marked =
+            !self.what_if.is_empty() && report.verdict != Verdict::Expectation && !report.lacks_violation();
+        overrides.iter().cloned().chain(is_marked.then(|| MARK.to_owned())).collect()
     }
 
     /// Refuses the names of steps for a random seed, since a seed decides which steps chaos takes.
@@ -80,7 +87,12 @@ impl WhatIfArgs {
 
     /// Returns the scenario with the changes of `--what-if`, if there are any, to be checked before anything runs.
     pub fn preview(&self, scenario: &Scenario, seed: u64) -> Result<Option<Scenario>, String> {
-        (!self.what_if.is_empty()).then(|| self.changes().apply(scenario, seed)).transpose()
+        let changed = (!self.what_if.is_empty()).then(|| self.changes().apply(scenario, seed));
+        changed.transpose().map_err(|message| {
+            let better =
+                self.what_if.iter().find_map(|change| crate::source::not_a_setting("--what-if", change));
+            better.map_or(message, |error| error.message)
+        })
     }
 
     /// Returns the options as a command line has them, each after a space, and without the passwords of `changed`.

@@ -15,7 +15,8 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         let subject = if count == 1 { "message was" } else { "messages were" };
         format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
     });
-    let mut kinds: [Vec<String>; 7] = [
+    let mut kinds: [Vec<String>; 8] = [
+        set_aside(&report.unsettled.set_aside).into_iter().collect(),
         unchecked.collect(),
         report.ledger.unread.iter().map(unread).collect(),
         report.mirrors.iter().filter_map(behind).collect(),
@@ -29,6 +30,10 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         sentences.push(format!("... {omitted} more like this (--json lists them)"));
     }
     kinds.concat()
+}
+
+fn set_aside(unmet: &[String]) -> Option<String> {
+    (!unmet.is_empty()).then(|| format!("Set aside: {}.", condense::list(unmet.iter(), ", ")))
 }
 
 fn skipped(checkers: &[&str]) -> Option<String> {

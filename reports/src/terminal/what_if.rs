@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::{BOLD, DIM, Page, Style, wrap_lines, wrapped};
-use crate::{ComparedRow, RunReport, WhatIfReport, condense, plain};
+use crate::{ComparedRow, RunReport, WhatIfReport, plain};
 
 /// The width below which the names of the rows are not wrapped any further.
 const MIN_NAME_WIDTH: usize = 16;
@@ -33,19 +33,12 @@ pub(super) fn side_by_side(page: &mut Page, report: &RunReport) {
             let _ = writeln!(page, "  {style}{line}{style:#}");
         }
     }
-
-    if !both.unmet_steps.is_empty() {
-        let steps: Vec<String> = both.unmet_steps.iter().map(|index| format!("step {index}")).collect();
-        let text = format!("Set aside, and no longer met: {}.", condense::list(steps.iter(), ", "));
-        wrapped(page, "", "  ", &text, DIM);
-    }
 }
 
 /// Tells the user of `--set` how to run the same change without the scenario's expectations.
 pub(super) fn offer(page: &mut Page, report: &RunReport) {
     let Some(WhatIfReport::Offered(command)) = &report.what_if else { return };
-    let text =
-        "--set keeps the scenario's expectations. --what-if sets them aside, and compares the two outcomes.";
+    let text = "--set keeps the scenario's expectations. --what-if sets aside those that the unchanged run meets, and compares the two outcomes.";
     wrapped(page, "  ", "    ", text, Style::new());
     try_it(page, "  ", Some(command));
 }

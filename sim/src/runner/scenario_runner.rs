@@ -37,7 +37,7 @@ pub struct PlannedStep {
     /// `3` is step 3. `4.2 #3` is the third round of step 2 inside the `repeat` that is step 4.
     pub(super) label: String,
     /// The indexes of the label, such as 4 and 2.
-    path: Vec<usize>,
+    pub path: Vec<usize>,
     pub step: Step,
     /// The aliases that the enclosing repetitions define for this round.
     bindings: Vec<(String, Target)>,
@@ -86,12 +86,15 @@ pub struct ScenarioRunner {
     next_step: usize,
     /// The label and the path of the current step.
     pub(super) label: String,
-    path: Vec<usize>,
+    pub(super) path: Vec<usize>,
     pub(super) handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) ignored_failure: Option<RunFailure>,
     /// The first step of a what-if that had to hold, and did not.
     pub(super) deferred_failure: Option<RunFailure>,
+    /// The names of the expectations of a what-if that did not hold, and did not have to.
+    pub(super) set_aside: Vec<String>,
+    pub(super) met_final_checks: Vec<reports::FinalCheck>,
     /// The last failure whose causes were looked up, with what was found.
     pub(super) explained: Option<(RunFailure, reports::Unsettled)>,
     /// The expectation that has not come true in time, if it has ended the run.
@@ -181,6 +184,8 @@ impl ScenarioRunner {
             ignore_failed_expectations: false,
             ignored_failure: None,
             deferred_failure: None,
+            set_aside: Vec::new(),
+            met_final_checks: Vec::new(),
             explained: None,
             late_expectation: None,
             takes_census: false,
@@ -436,7 +441,7 @@ impl ScenarioRunner {
             (Err(RunFailure::Expectation(reason)), _) => {
                 report.detail = reason.to_string();
                 let source = format!("step {}", self.label);
-                report.is_set_aside = self.is_step_set_aside();
+                report.is_set_aside = self.is_set_aside(step);
                 let (result, tone) = match report.is_set_aside {
                     true => ("set aside", Tone::Step),
                     false => ("did not hold", Tone::Bad),

@@ -1,9 +1,10 @@
 //! Decides which expectations count in a run that asks "what if": one with other settings, or without some steps.
 //!
-//! What the original run has met describes that run, and is set aside. What it has failed stays, since that is the
+//! What the original run has met describes that run, and is set aside. What it has failed or never checked stays, since that is the
 //! question. Invariants, checkers and the recovery are judged as in any run.
 
-use scenario::{Duration, Step};
+use reports::{FinalCheck, RunReport};
+use scenario::{Duration, ExpectedViolations, Step};
 
 use super::experiment::{Ending, Experiment};
 use super::{RunFailure, ScenarioRunner};
@@ -14,29 +15,78 @@ impl ScenarioRunner {
         self.replay.has_diverged || self.scenario.what_if.is_some()
     }
 
-    /// Returns true if the current step need not hold.
-    pub(super) fn is_step_set_aside(&self) -> bool {
-        self.scenario.what_if.as_ref().is_some_and(|aside| self.steps_executed() <= aside.steps)
+    /// Returns true if the current step need not hold. A repair may find nothing to repair, but a fault must occur.
+    pub(super) fn is_set_aside(&self, step: &Step) -> bool {
+        let Some(aside) = &self.scenario.what_if else { return false };
+        let verb = step.verb.kind();
+        (verb.is_check() || verb.is_recovery())
+            && aside.steps.as_ref().is_none_or(|met| met.contains_key(&self.path))
     }
 
     /// Shortens the `within` of an expectation that may never come true, so that later faults keep about their times.
-    pub(super) fn paced(&self, step: &Step, within: Duration) -> Duration {
-        let aside = self.scenario.what_if.as_ref().filter(|_| self.is_step_set_aside());
-        let longest = aside.and_then(|aside| aside.waits.get(&(step.line, step.index)));
+    pub(super) fn paced(&self, within: Duration) -> Duration {
+        let longest = self.scenario.what_if.as_ref().and_then(|aside| aside.steps.as_ref()?.get(&self.path));
         longest.map_or(within, |longest| within.min(*longest))
     }
 
     /// Lets a what-if go on after a step that does not hold. Unless the step is set aside, the run fails at its end.
     pub(super) fn defer(&mut self, failure: RunFailure) {
-        if !self.is_step_set_aside() {
+        // A step whose `repeat` finds no target has no report.
+        let has_report = self.reports.len() == self.steps_executed();
+        if has_report && self.reports.last().is_some_and(|step| step.is_set_aside) {
+            self.set_aside.push(format!("step {}", self.label));
+        } else {
             self.deferred_failure.get_or_insert(failure);
         }
     }
 
+    /// An experiment checks only the final expectation that the original did not meet.
     pub(super) fn checks_final_expectation(&self, index: usize) -> bool {
-        let has_failed = |it: &Experiment| it.original.ending == Ending::FinalExpectation(index);
-        self.replay.experiment.as_ref().is_none_or(has_failed)
-            && self.scenario.what_if.as_ref().is_none_or(|aside| index >= aside.final_expectations)
+        self.replay.experiment.as_ref().is_none_or(|it| it.original.ending == Ending::FinalExpectation(index))
+    }
+
+    /// Records the result of a check after the last step. Returns true if it fails the run.
+    pub(super) fn fails_final_check(&mut self, check: FinalCheck, holds: bool) -> bool {
+        if holds {
+            self.met_final_checks.push(check);
+            return false;
+        }
+        let Some(aside) = &self.scenario.what_if else { return true };
+        if aside.final_checks.as_ref().is_some_and(|met| !met.contains(&check)) {
+            return true;
+        }
+
+        self.set_aside.push(match check {
+            FinalCheck::InterceptsFired => "an intercept that never fired".to_owned(),
+            FinalCheck::BackgroundCommands => "the result of a background command".to_owned(),
+            FinalCheck::Expectation(index) => {
+                format!("finally.expect ({})", self.scenario.finally.expect[index])
+            }
+        });
+        false
+    }
+
+    /// Names the expectations that were set aside, and did not hold.
+    pub(super) fn unmet_and_set_aside(&self, report: &RunReport) -> Vec<String> {
+        let mut all = self.set_aside.clone();
+        let (Some(aside), Some(expected)) = (&self.scenario.what_if, &self.scenario.finally.violations)
+        else {
+            return all;
+        };
+
+        if aside.required_violations {
+            let missing = expected.required().iter().filter(|it| !report.has_violation(&it.name));
+            all.extend(missing.map(|it| format!("the required {}", it.name)));
+        }
+        if let (true, ExpectedViolations::Exactly(listed)) = (aside.exact_violations, expected) {
+            let findings = self.observer.findings();
+            let mut allowed =
+                findings.iter().filter(|(_, it)| it.exemption_kind.is_some() && !it.is_always_tolerated());
+            if allowed.any(|(_, found)| !listed.iter().any(|it| found.matches_name(&it.name))) {
+                all.push("the list in finally.violations".to_owned());
+            }
+        }
+        all
     }
 
     /// Returns true if the change may have removed the cause of a violation that the scenario requires.

@@ -122,7 +122,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     if let Some(dir) = &args.keep_disks {
         files::mark_disks(dir, &run.mark)?;
     }
-    film::write(args, scenario, &file.text, overrides, &outcome)?;
+    film::write(args, scenario, &file.text, &args.what_if.marked(overrides, &outcome.report), &outcome)?;
     write_files(args, &run, &outcome)?;
     let exit_code = publish_report(args, &file.path, &output, &outcome.report, answer.as_ref());
     if !args.reports.json {

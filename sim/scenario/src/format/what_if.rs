@@ -17,26 +17,19 @@ pub(crate) const KEY: Field = opt(
 /// The expectations that describe the original run of a what-if, and so do not fail it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetAside {
-    /// The number of leading steps, with repetitions expanded.
-    pub steps: usize,
-    /// The number of leading entries of `finally.expect`.
-    pub final_expectations: usize,
+    /// The path of each such step, with the longest time that it may wait. `None` stands for all steps, unhurried.
+    pub steps: Option<BTreeMap<Vec<usize>, Duration>>,
+    /// `None` stands for all.
+    pub final_checks: Option<Vec<reports::FinalCheck>>,
     /// Whether the violations that `finally.violations` requires may be missing.
     pub required_violations: bool,
     /// Whether a list in `finally.violations` tolerates other violations that Kafka allows.
     pub exact_violations: bool,
-    /// The longest wait of each expectation, by its line and its index. It replaces a longer `within`.
-    pub waits: BTreeMap<(usize, usize), Duration>,
 }
 
 impl SetAside {
-    pub const ALL: SetAside = SetAside {
-        steps: usize::MAX,
-        final_expectations: usize::MAX,
-        required_violations: true,
-        exact_violations: true,
-        waits: BTreeMap::new(),
-    };
+    pub const ALL: SetAside =
+        SetAside { steps: None, final_checks: None, required_violations: true, exact_violations: true };
 }
 
 /// The file, the variant and the overrides from which a scenario was built. `changes` are further overrides.

@@ -13,6 +13,7 @@ mod routes;
 mod same_event;
 pub mod unread;
 
+use reports::FinalCheck;
 use scenario::{ClientKind, ClusterId};
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState};
@@ -50,8 +51,14 @@ impl ScenarioRunner {
         self.end_invariants(env.probe());
         self.deferred_failure.take().map_or(Ok(()), Err)?;
         self.check_result_commands()?;
-        self.check_intercepts_fired()?;
-        self.check_background_commands(env.probe())?;
+        let fired = self.check_intercepts_fired();
+        if self.fails_final_check(FinalCheck::InterceptsFired, fired.is_ok()) {
+            return fired;
+        }
+        let printed = self.check_background_commands(env.probe());
+        if self.fails_final_check(FinalCheck::BackgroundCommands, printed.is_ok()) {
+            return printed;
+        }
         self.check_topics_of_violations()?;
         self.warn_of_unused_parts();
         self.check_final_expectations(env)?;

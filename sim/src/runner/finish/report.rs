@@ -11,7 +11,6 @@ use scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolat
 use super::same_event::is_same_event;
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
-use crate::runner::experiment::Ending;
 use crate::runner::recovery::pending;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
@@ -130,7 +129,7 @@ impl ScenarioRunner {
         if result.is_ok() {
             self.name_deciding_invariant(&mut report);
         }
-        self.name_failed_check(&mut report);
+        self.add_results_of_checks(&mut report);
         self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(probe, &report);
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
@@ -138,10 +137,9 @@ impl ScenarioRunner {
         report
     }
 
-    fn name_failed_check(&self, report: &mut RunReport) {
-        if let Ending::FinalExpectation(index) = self.replay.log.ending {
-            report.unsettled.final_expectation = Some(index);
-        }
+    fn add_results_of_checks(&self, report: &mut RunReport) {
+        report.unsettled.met_final_checks.clone_from(&self.met_final_checks);
+        report.unsettled.set_aside = self.unmet_and_set_aside(report);
         if report.verdict == Verdict::Violation {
             match self.violation_mismatch() {
                 Some((Mismatch::Unexpected(index), _)) => report.unsettled.violation = Some(index),

@@ -125,8 +125,8 @@ impl ScenarioRunner {
 
     /// Checks all that the commands in the background have printed, and their exit codes.
     pub(crate) fn check_background_commands(&mut self, probe: &impl ClusterProbe) -> Result<(), RunFailure> {
-        // Their output may have been the consequence of what was changed or omitted.
-        if self.has_left_story() {
+        // Their output may have been the consequence of an omitted fault.
+        if self.replay.has_diverged {
             return Ok(());
         }
 

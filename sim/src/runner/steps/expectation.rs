@@ -1,7 +1,7 @@
 //! The verb `expect`: evaluates an expectation once, until it holds, or for as long as it must hold.
 
 use history::film::format::{Focus, FocusKind, Harm};
-use reports::StepReport;
+use reports::{FinalCheck, StepReport};
 use scenario::condition::{ClientFigure, FieldType, Figure, GroupFigure, MirrorFigure};
 use scenario::{Condition, Duration, Expect, Step, Subject, Target};
 use wire::sans_io::Nanos;
@@ -25,7 +25,7 @@ impl ScenarioRunner {
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         let started = env.now();
-        let within = written.within.map(|within| self.paced(step, within));
+        let within = written.within.map(|within| self.paced(within));
         let expect =
             Expect { condition: self.bind_targets(env.probe(), &written.condition)?, within, ..*written };
         let (cluster, local) = self.localize(&expect.condition);
@@ -56,7 +56,7 @@ impl ScenarioRunner {
                 report.gave_up = true;
                 return Ok(());
             }
-            if self.is_step_set_aside() {
+            if self.is_set_aside(step) {
                 // Otherwise the fault that this step watches would end early, and any change would seem to help.
                 if let Some(span) = expect.holds_for {
                     let left = span.0.saturating_sub(env.now().since(started).0);
@@ -133,7 +133,7 @@ impl ScenarioRunner {
             env.refresh(self, &inputs_of(&local));
             let Evaluation { holds, found } =
                 self.in_cluster(cluster, |runner| evaluate(&local, &env.probe().view(runner)));
-            if !holds {
+            if self.fails_final_check(FinalCheck::Expectation(index), holds) {
                 self.replay.log.ending = Ending::FinalExpectation(index);
                 self.focus_film(env.probe(), expect, &expect.to_string(), &found);
                 let reason = format!("finally: expected {expect}");

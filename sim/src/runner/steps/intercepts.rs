@@ -142,8 +142,8 @@ impl ScenarioRunner {
 
     /// Fails if an intercept has never fired: the run has then not tested what the scenario says.
     pub fn check_intercepts_fired(&self) -> Result<(), RunFailure> {
-        if self.has_left_story() {
-            // Its requests may have been the consequence of what was changed or omitted.
+        if self.replay.has_diverged {
+            // Its requests may have been the consequence of an omitted fault.
             return Ok(());
         }
         let mut entries = self.observer.intercepts.0.iter();
