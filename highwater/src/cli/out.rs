@@ -57,7 +57,11 @@ pub fn styled(text: &str) {
     let mut stream = anstream::stdout();
     let text = defused(text, stream.current_choice());
     let text = if stream.is_terminal() { os::user::for_terminal(text) } else { text };
-    write(&mut stream, text.as_bytes());
+    match stream.current_choice() {
+        // The stream would search the text for styles a second time.
+        ColorChoice::Never => print(&text),
+        _ => write(&mut stream, text.as_bytes()),
+    }
 }
 
 /// Defuses GitHub's workflow commands. Styles are stripped first, since that can join the parts of a command.
