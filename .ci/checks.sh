@@ -112,6 +112,7 @@ check more-seeds 60 checked "
   $checked sweep scenarios/labs scenarios/kills --seeds 101..200
   $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
 check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
+check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 1001 1124 1140 2061 2106"
 check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
 
 job nightly platforms

@@ -90,6 +90,9 @@ impl OutageReport {
         let is_decisive = |phase: &&OutagePhase| {
             phase.causes.last() == longest.causes.last()
                 && phase.causes.first().is_some_and(|cause| cause.kind == CauseKind::BelowMinIsr)
+                && longest.causes.first().is_some_and(|cause| {
+                    matches!(cause.kind, CauseKind::FollowerSession | CauseKind::FollowerLag)
+                })
                 && longest.causes.iter().all(|cause| cause.setting.is_none())
         };
         self.phases.iter().filter(is_decisive).max_by(order).or(Some(longest))

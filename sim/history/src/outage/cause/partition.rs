@@ -299,7 +299,8 @@ impl<'a> Diagnosis<'a> {
         // Below the minimum, the high watermark stands still without the follower too.
         let is_in_isr = replica.isr.contains(&follower.id);
         let timer = timer.filter(|_| !is_in_isr || replica.isr.len() > replica.effective_min_isr);
-        Some(self.node_timer(chain, timer).futile_if(!is_in_isr).because_of(reason))
+        let is_futile = !is_in_isr || self.no_controller_for(leader).is_some();
+        Some(self.node_timer(chain, timer).futile_if(is_futile).because_of(reason))
     }
 
     /// Explains a follower that cannot fetch at all.

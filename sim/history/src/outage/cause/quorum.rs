@@ -93,10 +93,16 @@ impl Diagnosis<'_> {
 
     /// Explains why a broker gets no metadata, and its heartbeats and ISR changes get no response.
     pub(super) fn no_controller_for(&self, broker: ProcId) -> Option<Chain> {
-        self.no_quorum().or_else(|| {
-            let leader = self.quorum_leader()?;
-            self.unreachable(broker, leader).or_else(|| self.foreign_metadata(broker, leader))
-        })
+        if let Some(quorum) = self.no_quorum() {
+            // A quorum would not help a broker that an earlier fault has cut off from all other controllers.
+            let others = self.controllers().filter(|it| *it != broker);
+            let cuts: Option<Vec<Chain>> = others.map(|it| self.cut(broker, it)).collect();
+            let isolation = cuts.and_then(Chain::gravest).filter(|it| it.step_order() < quorum.step_order());
+            return isolation.or(Some(quorum));
+        }
+
+        let leader = self.quorum_leader()?;
+        self.unreachable(broker, leader).or_else(|| self.foreign_metadata(broker, leader))
     }
 
     /// Explains a broker whose metadata log does not belong to that of the controller.
