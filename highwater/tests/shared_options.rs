@@ -212,7 +212,8 @@ fn shell_starts_the_changed_cluster() {
 #[test]
 fn explore_has_a_failure_in_each_report() {
     let folder = Folder::new();
-    let explore = "explore --seeds 16..17 --mutant high-watermark-is-log-end --fail-fast --jobs 1 --no-shrink";
+    let explore =
+        "explore --seeds 16..17 --mutant high-watermark-is-log-end --fail-fast --jobs 1 --no-shrink";
     let document = folder.json(&format!("{explore} --junit a.xml --sarif a.sarif --html pages"), 3);
     assert_eq!(document["verdicts"]["violation"], 1);
 
