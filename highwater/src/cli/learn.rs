@@ -21,7 +21,7 @@ const COURSE: [&str; 2] = ["lessons", "challenges"];
 
 /// Options of `highwater learn`.
 #[derive(Args, Debug)]
-#[command(mut_arg("seed", |arg| arg.help(page::SEED_HELP)))]
+#[command(mut_arg("seed", |arg| arg.help(page::SEED_HELP).requires("html")))]
 pub struct LearnArgs {
     /// Scenario files or names of built-in lessons, in the order of the course [default: the built-in course]
     #[arg(value_name = "LESSON")]
