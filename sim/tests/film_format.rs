@@ -20,7 +20,9 @@ const LABS: [&str; 5] = [
 fn film_of(lab: &str) -> Value {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
     let sheet = scenario::load(&path).unwrap();
-    let scenario = sheet.variant(None).unwrap();
+    // A change by name adds a key to the film. This one sets the default, so the lab keeps its course.
+    let set = Vec::from_iter((lab == "stop-broker-1").then(|| "num.partitions=1".to_owned()));
+    let scenario = sheet.with_overrides(None, &set).unwrap();
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
     search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
@@ -32,7 +34,7 @@ fn film_of(lab: &str) -> Value {
         program: "test",
         scenario: &scenario,
         text: &sheet.text,
-        set: &[],
+        set: &set,
         report: &outcome.report,
     };
     let film = outcome.film.as_ref().unwrap();

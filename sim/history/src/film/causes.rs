@@ -224,8 +224,8 @@ impl<'a> Linker<'a> {
                 facts[*it].cluster == Some(self.cluster)
                     && broker.is_some()
                     && broker_of(&facts[*it].kind) == broker
-// A broker's next process can register in the commit that fences its previous one.
-&& !matches!((reason, &facts[*it].kind), (Reason::BrokerFenced, Kind::Registered { .. }))
+                    // A broker's next process can register in the commit that fences its previous one.
+                    && !matches!((reason, &facts[*it].kind), (Reason::BrokerFenced, Kind::Registered { .. }))
             })
         };
         let command = |tool| self.step(self.history.command(at, tool, &[]));
