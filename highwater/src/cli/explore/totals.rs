@@ -76,7 +76,8 @@ impl Totals {
     pub fn outages(&self) -> String {
         const MAX_SEEDS: usize = 50;
         let unexplained: usize = self.unexplained.values().map(|(count, _)| count).sum();
-        let (all, seconds) = (self.long_outages, findings::LONG_OUTAGE_SECONDS);
+        let all = self.long_outages;
+        let seconds = findings::LONG_OUTAGE_SECONDS;
         let mut page = format!("outages of over {seconds} s: {all}, without a cause: {unexplained}\n");
         for (seed, (count, first)) in self.unexplained.iter().take(MAX_SEEDS) {
             let text = format!("seed {seed}, {count} without a cause: {first}");
@@ -99,7 +100,8 @@ impl Totals {
             count => format!("; in {count} of them some client made no progress"),
         };
         let _ = writeln!(page, "{}{stalled}", verdicts.join(", "));
-        let (seconds, rate) = (self.virtual_seconds, self.virtual_seconds / wall.max(1e-9));
+        let seconds = self.virtual_seconds;
+        let rate = seconds / wall.max(1e-9);
         let done =
             if self.runs < planned { format!("{} of {planned}", self.runs) } else { planned.to_string() };
         let noun = if planned == 1 { "scenario" } else { "scenarios" };

@@ -28,9 +28,9 @@ const REPLICA: Cost = Cost { seconds: 40e-6, bytes: 3800.0 };
 /// Each node has the metadata of all partitions.
 const PARTITION_ON_NODE: Cost = Cost { seconds: 1e-6, bytes: 200.0 };
 const FRAME: Cost = Cost { seconds: 2e-6, bytes: 0.0 };
-/// What a frame costs more in a run that is filmed, traced or captured.
+/// The extra cost of a frame in a run that is filmed, traced or captured.
 const RECORDED_FRAME: Cost = Cost { seconds: 3e-6, bytes: 400.0 };
-/// What a frame costs more on Apache Kafka.
+/// The extra cost of a frame on Apache Kafka.
 const JVM_FRAME: Cost = Cost { seconds: 1e-3, bytes: 0.0 };
 const BATCH: Cost = Cost { seconds: 0.0, bytes: 600.0 };
 const MESSAGE: Cost = Cost { seconds: 0.5e-6, bytes: 40.0 };
@@ -143,7 +143,7 @@ impl ClusterSize {
     }
 }
 
-/// What all instances of a producer cause in a run.
+/// The load that all instances of a producer cause in a run.
 struct ProducerTraffic {
     messages: Cost,
     frames: f64,

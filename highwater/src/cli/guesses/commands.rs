@@ -30,7 +30,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("commands usage", "--help"),
 ];
 
-/// Words for what is no command of its own. `{}` stands for the scenario.
+/// Advice for words that are not commands. `{}` is replaced with the scenario.
 #[rustfmt::skip]
 const ADVICE: &[(&str, &str)] = &[
     ("diff what-if whatif", COMPARISONS),

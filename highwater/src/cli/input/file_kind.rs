@@ -18,7 +18,7 @@ const CHECKSUM_DIGITS: usize = 8;
 /// A file with one of these keys is meant to be a scenario, also if the key has capitals by mistake.
 const SCENARIO_KEYS: [&str; 5] = ["cluster", "clusters", "steps", "clients", "topics"];
 
-/// What a file is meant to be. It may be invalid as such.
+/// The intended kind of a file, whose contents may still be invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
     Scenario,

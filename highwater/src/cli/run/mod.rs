@@ -249,9 +249,11 @@ fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outc
     };
     let second = runner::run(scenario, &again)?;
     if second.report.verdict == Verdict::Interrupted {
-        (first.report.verdict, first.report.reason) = (Verdict::Interrupted, None);
+        first.report.verdict = Verdict::Interrupted;
+        first.report.reason = None;
     } else if let Some(difference) = runner::determinism::first_difference(first, &second) {
-        (first.report.verdict, first.report.reason) = (Verdict::Nondeterministic, Some(difference));
+        first.report.verdict = Verdict::Nondeterministic;
+        first.report.reason = Some(difference);
     }
     Ok(())
 }
