@@ -144,7 +144,7 @@ fn warm_up(release: Release, context: &Context<'_>) -> Result<(), ReleaseError> 
     }
     if let Some(reason) = outcome.report.reason.filter(|_| outcome.failure.is_some()) {
         return Err(failed(format!(
-            "{reason}\n  = note: Highwater reads the protocol of Apache Kafka 3.7 to 4.3"
+            "{reason}\n  = note: Highwater reads the protocol of Apache Kafka 3.7 to 4.4"
         )));
     }
     let settings: BTreeSet<String> =

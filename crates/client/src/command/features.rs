@@ -17,12 +17,16 @@ const METADATA_VERSION: &str = "metadata.version";
 /// here.
 const OLDEST_LEVEL: i16 = 7;
 
-/// The metadata versions of Kafka 4.3, from 3.3-IV3 on.
-const RELEASES: [&str; 24] = [
+/// The metadata versions from 3.3-IV3 on. Kafka 4.3's tool lacks those of 4.4, but a scenario has no other tool
+/// with which to finish an upgrade of Apache Kafka to 4.4.
+const RELEASES: [&str; 27] = [
     "3.3-IV3", "3.4-IV0", "3.5-IV0", "3.5-IV1", "3.5-IV2", "3.6-IV0", "3.6-IV1", "3.6-IV2", "3.7-IV0",
     "3.7-IV1", "3.7-IV2", "3.7-IV3", "3.7-IV4", "3.8-IV0", "3.9-IV0", "4.0-IV0", "4.0-IV1", "4.0-IV2",
-    "4.0-IV3", "4.1-IV0", "4.1-IV1", "4.2-IV0", "4.2-IV1", "4.3-IV0",
+    "4.0-IV3", "4.1-IV0", "4.1-IV1", "4.2-IV0", "4.2-IV1", "4.3-IV0", "4.4-IV0", "4.4-IV1", "4.4-IV2",
 ];
+
+/// The metadata versions of Kafka 4.3. The tool's default and its errors name only these, as in that release.
+const OWN_RELEASES: &[&str] = RELEASES.split_at(24).0;
 
 /// A level of a feature.
 struct Level {
@@ -43,7 +47,7 @@ const FEATURES: [(&str, &[Level]); 6] = [
     ("transaction.version", &[level(1, "4.0-IV2", None), level(2, "4.0-IV2", None)]),
     ("group.version", &[level(1, "4.0-IV0", None)]),
     ("eligible.leader.replicas.version", &[level(1, "4.1-IV0", Some("4.0-IV1"))]),
-    ("share.version", &[level(1, "4.2-IV0", None)]),
+    ("share.version", &[level(1, "4.2-IV0", None), level(2, "4.4-IV0", None)]),
     ("streams.version", &[level(1, "4.2-IV1", Some("4.2-IV1"))]),
 ];
 
@@ -245,7 +249,7 @@ fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeTyp
     let (metadata, release) = (arguments.value("--metadata"), arguments.value("--release-version"));
     let mut updates = Updates::new();
     let unknown = |version: &str| {
-        let known = RELEASES.join(", ");
+        let known = OWN_RELEASES.join(", ");
         terse(format!("Unknown metadata.version {version}. Supported metadata.version are {known}"))
     };
     if let Some(release) = release {
@@ -317,7 +321,7 @@ fn update(s: &mut Session<'_>, op: &str, updates: Updates, dry_run: bool) -> Too
 }
 
 fn version_mapping(s: &mut Session<'_>, release: Option<&str>) -> ToolResult {
-    let latest = RELEASES[RELEASES.len() - 1];
+    let latest = OWN_RELEASES[OWN_RELEASES.len() - 1];
     let release = release.unwrap_or(latest);
     let level = parse_release(release).ok_or_else(|| {
         let range = format!("{} to {latest}", RELEASES[0]);

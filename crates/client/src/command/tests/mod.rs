@@ -564,3 +564,15 @@ fn version_queries_need_no_cluster() {
     let explanation = "You must specify either --bootstrap-controller or --bootstrap-server.";
     assert_eq!((stderr, exit), (format!("Command line error: {explanation}. Type --help for help."), 1));
 }
+
+#[test]
+fn features_knows_the_levels_of_4_4_and_defaults_to_4_3() {
+    for (options, metadata, share) in [
+        ("", "metadata.version=30 (4.3-IV0)", "share.version=1"),
+        ("--release-version 4.4", "metadata.version=33 (4.4)", "share.version=2"),
+    ] {
+        let line = format!("kafka-features version-mapping {options}");
+        let (stdout, _, _) = run(&mut FakeCluster::new(1, 1), &line);
+        assert!(stdout.starts_with(metadata) && stdout.contains(share), "{stdout}");
+    }
+}
