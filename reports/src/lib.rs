@@ -34,6 +34,7 @@ mod unsettled;
 mod verb;
 mod verdict_line;
 mod what_if;
+pub mod withheld;
 
 use std::collections::BTreeMap;
 

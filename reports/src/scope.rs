@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::RunReport;
 use crate::ledger::{Reader, Removal};
 use crate::plain::thousands;
+use crate::withheld::WithheldFaults;
 
 /// The parts of a run that did not test what its scenario describes. Messages are in the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +17,7 @@ pub struct Scope {
     /// The verbs of those faults.
     pub applied_verbs: BTreeSet<&'static str>,
     pub unapplied_faults: Vec<UnappliedFault>,
+    pub withheld_faults: WithheldFaults,
     pub idle: Vec<IdleClient>,
     /// The release of Apache Kafka on which the simulated nodes began, unless they were Highwater's.
     pub kafka_version: Option<String>,

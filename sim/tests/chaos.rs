@@ -137,6 +137,34 @@ fn kept_properties_are_never_broken() {
     assert!(kinds.len() > 6, "{kinds:?}");
 }
 
+/// Chaos draws three kills for a cluster that can spare neither its broker nor its controller.
+#[test]
+fn the_report_counts_what_each_rule_has_withheld() {
+    let with_keep = |keep: Value| {
+        let chaos =
+            json!({ "for": "35ms", "every": "10ms", "faults": { "kill": 1 }, "swarm": false, "keep": keep });
+        let scenario = json!({
+            "title": "No node to spare",
+            "cluster": { "brokers": 1, "controllers": 1 },
+            "topics": [{ "name": "orders", "partitions": 1, "replication_factor": 1 }],
+            "steps": [{ "wait": "1s" }, { "chaos": chaos }]
+        });
+        run(&scenario, 1)
+    };
+
+    for (rule, value) in [("min_isr", json!(true)), ("brokers", json!(1))] {
+        let report = with_keep(json!({ "quorum": true, rule: value }));
+        let withheld = json!(report.scope.withheld_faults);
+        let kills = |rule: &str| withheld[rule]["kill"].as_u64().unwrap_or(0);
+        assert!(report.schedule.is_empty());
+        assert_eq!(kills("quorum") + kills(rule), 3, "{withheld}");
+        assert!(kills(rule) > 0, "{withheld}");
+    }
+
+    // The third kill finds both nodes down, which is not due to `keep`.
+    assert!(with_keep(json!({})).scope.withheld_faults.is_empty());
+}
+
 /// Each kind that `keep` can cover produces the expected scenario steps in the schedule, and violates no
 /// guarantee.
 #[test]

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::VerbKind;
 use crate::ledger::{self, LedgerReport};
 use crate::scope::Scope;
+use crate::withheld::WithheldFaults;
 
 #[derive(Serialize)]
 pub(super) struct Ledger<'a> {
@@ -56,6 +57,8 @@ pub(super) struct Faults<'a> {
     total: u64,
     applied: u64,
     not_applied: Vec<Fault<'a>>,
+    #[serde(skip_serializing_if = "WithheldFaults::is_empty")]
+    withheld: &'a WithheldFaults,
 }
 
 #[derive(Serialize)]
@@ -108,7 +111,12 @@ pub(super) fn faults(scope: &Scope) -> Faults<'_> {
     let faults = scope.unapplied_faults.iter();
     let faults =
         faults.map(|fault| Fault { step: &fault.step, verb: fault.verb, reason: fault.reason.into() });
-    Faults { total: scope.faults(), applied: scope.applied_faults, not_applied: faults.collect() }
+    Faults {
+        total: scope.faults(),
+        applied: scope.applied_faults,
+        not_applied: faults.collect(),
+        withheld: &scope.withheld_faults,
+    }
 }
 
 /// The nodes of a simulated run on Apache Kafka.

@@ -15,13 +15,14 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         let subject = if count == 1 { "message was" } else { "messages were" };
         format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
     });
-    let mut kinds: [Vec<String>; 8] = [
+    let mut kinds: [Vec<String>; 9] = [
         set_aside(&report.unsettled.set_aside).into_iter().collect(),
         unchecked.collect(),
         report.ledger.unread.iter().map(unread).collect(),
         report.mirrors.iter().filter_map(behind).collect(),
         report.scope.idle.iter().map(idle).collect(),
         faults(&report.scope.unapplied_faults),
+        report.scope.withheld_faults.lines().iter().map(|line| format!("{line}.")).collect(),
         skipped(&report.scope.skipped_checkers).into_iter().collect(),
         report.scope.differences.iter().map(|difference| format!("{difference}.")).collect(),
     ];

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use checkers::Checker;
+use reports::withheld::WithheldFaults;
 use reports::{EntryKind, StepReport, Tone, VerbKind};
 use scenario::{ClusterId, Duration, Scenario, Step, Target, Verb};
 use wire::sans_io::Nanos;
@@ -111,6 +112,7 @@ pub struct ScenarioRunner {
     pub(super) background_commands: Vec<BackgroundCommand>,
     /// The steps that chaos executed.
     pub(super) schedule: Vec<Scheduled>,
+    pub(super) withheld_faults: WithheldFaults,
     /// The steps that had no effect, the kinds of faults that chaos left out, and the breaches of its `keep`. Each breach
     /// is a bug in chaos or in the nodes.
     pub(super) step_warnings: Vec<String>,
@@ -197,6 +199,7 @@ impl ScenarioRunner {
             background_commands: Vec::new(),
             schedule: Vec::new(),
             step_warnings: Vec::new(),
+            withheld_faults: WithheldFaults::default(),
             chaos_count: 0,
             draws_for_kafka: false,
             in_chaos: false,

@@ -12,6 +12,7 @@ impl ScenarioRunner {
     /// Returns the scope of a report whose other parts are complete.
     pub(super) fn scope(&self, probe: &impl ClusterProbe, report: &RunReport) -> Scope {
         let mut scope = self.observer.fault_scope(probe.world());
+        scope.withheld_faults.clone_from(&self.withheld_faults);
         scope.kafka_version =
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
         scope.later_kafka_versions.clone_from(&self.later_kafka_versions);

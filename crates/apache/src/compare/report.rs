@@ -303,6 +303,8 @@ impl Outcomes {
             // All other faults are applied.
             applied_faults: _,
             applied_verbs: _,
+            // Both runs have fixed steps in place of chaos.
+            withheld_faults: _,
             // These describe the nodes and the scenario.
             kafka_version: _,
             later_kafka_versions: _,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use reports::withheld::WithheldFaults;
 use reports::{InvariantKind, InvariantStatus, Verdict};
 use scenario::event_names;
 use serde::Serialize;
@@ -25,6 +26,8 @@ struct Summary<'a> {
     wall_seconds: f64,
     verdicts: VerdictCounts,
     counts: reports::scope::Counts,
+    #[serde(skip_serializing_if = "WithheldFaults::is_empty")]
+    withheld: &'a WithheldFaults,
     passed_with_loss: u64,
     passed_with_duplicates: u64,
     cases: Vec<Case<'a>>,
@@ -112,6 +115,7 @@ pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, 
         wall_seconds: round(info.wall_seconds),
         verdicts: VerdictCounts(Verdict::ALL.map(|verdict| (verdict, totals.count(verdict))).to_vec()),
         counts: totals.counts,
+        withheld: &totals.withheld,
         passed_with_loss: totals.passed_with_loss,
         passed_with_duplicates: totals.passed_with_duplicates,
         cases: (0..plan.cases.len()).map(|index| case(plan, totals, index)).collect(),

@@ -351,6 +351,7 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
     lines.extend(stop_reason.filter(|_| totals.runs < info.planned).map(str::to_owned));
     let nodes = plan.cases.first().and_then(|case| case.scenario.observed_nodes.as_ref());
     lines.extend(apache::scope_note(nodes, &Vec::from_iter(totals.later_kafka_versions.iter().cloned())));
+    lines.extend(totals.withheld.lines());
     lines.extend(summary_of_counts(totals));
     lines.extend(allowed(totals));
 

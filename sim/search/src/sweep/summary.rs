@@ -9,6 +9,7 @@ use std::path::Path;
 use checkers::Checker;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
+use reports::withheld::WithheldFaults;
 use reports::{RunReport, Verdict};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -49,6 +50,7 @@ pub struct RunSummary {
     pub warnings: BTreeSet<String>,
     /// The kinds of faults that took effect.
     pub faults: BTreeSet<String>,
+    pub withheld: WithheldFaults,
     pub failure: Option<FailureKind>,
     /// Whether it has the failure that the sweep of a record looks for.
     pub same_failure: Option<bool>,
@@ -113,6 +115,8 @@ struct LineJson<'a> {
     warnings: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     faults: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "WithheldFaults::is_empty")]
+    withheld: &'a WithheldFaults,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<&'a FailureKind>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -178,6 +182,7 @@ impl RunSummary {
             source_line: reports::ci::failure_line(report),
             warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
             faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
+            withheld: report.scope.withheld_faults.clone(),
             failure: None,
             same_failure: None,
             later_kafka_versions: report.scope.later_kafka_versions.iter().cloned().collect(),
@@ -204,6 +209,7 @@ impl RunSummary {
             source_line: 1,
             warnings: BTreeSet::new(),
             faults: BTreeSet::new(),
+            withheld: WithheldFaults::default(),
             failure: None,
             same_failure: None,
             later_kafka_versions: BTreeSet::new(),
@@ -235,6 +241,7 @@ impl RunSummary {
             reproduce,
             warnings: &self.warnings,
             faults: &self.faults,
+            withheld: &self.withheld,
             failure: self.failure.as_ref(),
             same_failure: self.same_failure,
             later_kafka_versions: &self.later_kafka_versions,
@@ -290,6 +297,8 @@ impl RunSummary {
             |key: &'static str| if value[key].is_null() { Ok(BTreeSet::new()) } else { strings(key) };
         let invariants: Option<Vec<InvariantSummary>> =
             serde_json::from_value(value["invariants"].clone()).map_err(|_| lacks("invariants"))?;
+        let withheld: Option<WithheldFaults> =
+            serde_json::from_value(value["withheld"].clone()).map_err(|_| lacks("withheld"))?;
 
         Ok(RunSummary {
             case,
@@ -319,6 +328,7 @@ impl RunSummary {
             source_line: number("line")? as usize,
             warnings: optional_strings("warnings")?,
             faults: optional_strings("faults")?,
+            withheld: withheld.unwrap_or_default(),
             failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
             same_failure: value["same_failure"].as_bool(),
             later_kafka_versions: optional_strings("later_kafka_versions")?,

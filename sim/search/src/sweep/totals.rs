@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use checkers::Checker;
 use reports::coverage::Sketch;
 use reports::scope::Counts;
+use reports::withheld::WithheldFaults;
 use reports::{INVARIANT, InvariantCounts, InvariantKind, InvariantStatus, Verdict};
 
 use super::failures::{FailureGroup, Failures};
@@ -55,6 +56,7 @@ pub struct SweepTotals {
     pub same_failure: Option<(u64, (u64, usize))>,
     /// The number of runs for each kind of fault and verdict.
     pub faults: BTreeMap<String, BTreeMap<Verdict, u64>>,
+    pub withheld: WithheldFaults,
     /// The number of runs in which each kind of domain event occurred.
     pub events: BTreeMap<String, u64>,
     /// The number of runs with each warning, and the lowest seed of those.
@@ -183,6 +185,7 @@ impl SweepTotals {
         self.add_warnings(summary);
         self.later_kafka_versions.extend(summary.later_kafka_versions.iter().cloned());
         self.states.merge(&summary.states);
+        self.withheld.merge(&summary.withheld);
         self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
         if let Some(counts) = &summary.counts {
             self.counts.add(counts);
@@ -310,6 +313,7 @@ mod tests {
         if seed % 4 == 0 {
             summary.warnings.insert("billing may not repeat".to_owned());
             summary.later_kafka_versions.insert("4.3.1".to_owned());
+            summary.withheld.add(reports::withheld::KeepRule::MinIsr, "kill", 2);
         }
         if seed % 3 == 0 {
             summary.verdict = Verdict::Violation;
@@ -342,6 +346,7 @@ mod tests {
         assert_eq!(combined.runs, 100);
         assert_eq!(combined.warnings["billing may not repeat"], (24, 4));
         assert_eq!(Vec::from_iter(&combined.later_kafka_versions), ["4.3.1"]);
+        assert_eq!(combined.withheld.lines(), ["keep.min_isr withheld 48 faults: 48 kill"]);
         assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
         assert_eq!(
             combined.violations["lost-write"],

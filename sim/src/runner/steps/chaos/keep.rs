@@ -28,6 +28,7 @@ use broker_core::metadata::MetadataImage;
 use broker_core::node::NodeState;
 use broker_core::raft::ReplicaKey;
 use broker_core::replica::ReplicaView;
+use reports::withheld::KeepRule;
 use scenario::Keep;
 use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
@@ -61,8 +62,6 @@ pub struct FaultImpact {
 /// The state of a partition that matters for `keep`.
 #[derive(Clone, Debug, Default)]
 pub struct PartitionHealth {
-    /// For example `purchases-0`.
-    pub name: String,
     /// Current leader, or -1 if there is none.
     pub leader: i32,
     /// ISR members that are unharmed so far and are not about to be removed.
@@ -97,8 +96,8 @@ pub struct ClusterHealth {
 }
 
 impl ClusterHealth {
-    /// Describes the property that a fault would break, or returns `None` if the fault is allowed.
-    pub(crate) fn broken_by(&self, keep: &Keep, impact: &FaultImpact) -> Option<String> {
+    /// Returns the first rule that a fault would break, or `None` if the fault is allowed.
+    pub(crate) fn broken_by(&self, keep: &Keep, impact: &FaultImpact) -> Option<KeepRule> {
         let mut after = self.clone();
         for id in &impact.down {
             after.brokers.entry(*id).and_modify(|healthy| *healthy = false);
@@ -113,36 +112,43 @@ impl ClusterHealth {
         let fewer = |before: usize, now: usize, needed: usize| now < needed && now < before;
         let running = |health: &ClusterHealth| health.brokers.values().filter(|healthy| **healthy).count();
         if fewer(running(self), running(&after), keep.brokers) {
-            return Some(format!("{} of {} brokers would run", running(&after), keep.brokers));
+            return Some(KeepRule::Brokers);
         }
         let majority = self.majority();
         if keep.quorum && fewer(self.connected_voters(), after.connected_voters(), majority) {
-            return Some("no majority of the controllers would be left".to_owned());
+            return Some(KeepRule::Quorum);
         }
         if !keep.min_isr {
             return None;
         }
         // One leader may already remove all others. That risk must not hide what the fault does under another leader.
-        let is_worse = |p: &&PartitionHealth| {
+        let is_worse = |p: &PartitionHealth| {
             let loses_under = |leader| fewer(self.kept_by(p, leader), after.kept_by(p, leader), p.min);
             after.good(p) < p.min
                 && (after.good(p) < self.good(p) || self.unharmed(p).iter().copied().any(loses_under))
         };
-        let broken = self.partitions.iter().find(is_worse);
-        broken.map(|p| format!("{}: {} of {} replicas would stay in sync", p.name, after.good(p), p.min))
+        self.partitions.iter().any(is_worse).then_some(KeepRule::MinIsr)
     }
 
     /// Returns true if the data on these nodes' disks has enough copies elsewhere: on `min.insync.replicas`
     /// good members of each partition that has them in its ISR or ELR, and on a majority of the voters.
     /// Connectivity is irrelevant here.
     pub fn covers(&self, losing: &SortedSet<i32>) -> bool {
+        self.broken_by_loss_of(losing).is_none()
+    }
+
+    /// Returns the first rule that lacks copies without the data on these nodes' disks.
+    pub(crate) fn broken_by_loss_of(&self, losing: &SortedSet<i32>) -> Option<KeepRule> {
         let held = |partition: &PartitionHealth| {
             let others = partition.members.iter().filter(|m| !losing.contains(m) && self.runs(**m)).count();
             others >= partition.min || partition.holders.is_disjoint(losing)
         };
         let healthy = self.voters.iter().filter(|(id, healthy)| **healthy && !losing.contains(id)).count();
         let votes = self.voters.keys().any(|id| losing.contains(id));
-        self.partitions.iter().all(held) && (!votes || healthy >= self.majority())
+        if votes && healthy < self.majority() {
+            return Some(KeepRule::Quorum);
+        }
+        (!self.partitions.iter().all(held)).then_some(KeepRule::MinIsr)
     }
 
     /// Returns the number of good voters that form a majority both now and after the pending removals.
@@ -383,7 +389,6 @@ pub(crate) fn cluster_health(
             holders.extend(state.replicas.iter().copied());
         }
         health.partitions.push(PartitionHealth {
-            name: [topic, "-", itoa::Buffer::new().format(*number)].concat(),
             leader: state.leader,
             members,
             holders,
@@ -429,7 +434,6 @@ mod tests {
             brokers: [1, 2, 3].map(|id| (id, true)).into(),
             voters: [101, 102, 103].map(|id| (id, true)).into(),
             partitions: vec![PartitionHealth {
-                name: "purchases-0".into(),
                 leader: 1,
                 members: [1, 2, 3].into(),
                 holders: [1, 2, 3].into(),
@@ -543,7 +547,7 @@ mod tests {
     #[test]
     fn quorum_needs_a_pairwise_connected_majority() {
         let triangle = separated(&[(101, 102), (102, 103), (101, 103)], 1);
-        assert!(healthy().broken_by(&KEEP, &triangle).unwrap().contains("majority"));
+        assert_eq!(healthy().broken_by(&KEEP, &triangle), Some(KeepRule::Quorum));
         let mut health = healthy();
         health.separated.insert((101, 102), S);
         assert_eq!(
@@ -558,6 +562,6 @@ mod tests {
     fn minimum_number_of_brokers_keeps_running() {
         let keep = Keep { quorum: false, min_isr: false, brokers: 2 };
         assert_eq!(healthy().broken_by(&keep, &down(&[1])), None);
-        assert!(healthy().broken_by(&keep, &down(&[1, 2])).is_some());
+        assert_eq!(healthy().broken_by(&keep, &down(&[1, 2])), Some(KeepRule::Brokers));
     }
 }

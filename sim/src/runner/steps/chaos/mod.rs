@@ -3,6 +3,8 @@
 //! - [`plan`] draws in advance when each kind of fault is due, [`draw`] generates the fault's parameters and
 //!   possible targets, and [`keep`] decides whether it is allowed in the current state. The first allowed
 //!   candidate is injected; if there is none, the slot is skipped.
+//! - The report counts a fault as withheld if `keep` forbids the candidate that would otherwise have been injected,
+//!   even if a later candidate takes its place. A postponed fault counts if `keep` still forbids it at the end.
 //! - Each fault lasts for a random time, after which chaos undoes it by starting, resuming or healing. At the
 //!   end of the step, all remaining faults are undone.
 //! - Faults are ordinary scenario steps. The [`ScenarioRunner`] executes them like any other, and they appear
@@ -16,6 +18,7 @@ pub mod plan;
 mod requests;
 pub mod schedule;
 
+use reports::withheld::KeepRule;
 use reports::{StepReport, Tone};
 use scenario::{BOOTSTRAP_SERVERS, Chaos, ChaosKind, ClusterId, Step, Verb, parse_step};
 use serde_json::{Value, json};
@@ -67,6 +70,16 @@ struct ActiveFault {
     keys: Vec<String>,
 }
 
+/// A later part of a fault, such as the next crash of a crash loop.
+struct FollowUp {
+    next_attempt: SimTime,
+    cluster: ClusterId,
+    kind: ChaosKind,
+    candidate: Candidate,
+    /// The rule that forbade the last attempt.
+    withheld_by: Option<KeepRule>,
+}
+
 /// State of a running `chaos` step.
 struct Nemesis<'a> {
     chaos: &'a Chaos,
@@ -78,11 +91,12 @@ struct Nemesis<'a> {
     plan: Plan,
     next: usize,
     active: Vec<ActiveFault>,
-    /// Follow-up faults, each with the time of its next attempt.
-    follow_ups: Vec<(SimTime, ClusterId, Candidate)>,
+    follow_ups: Vec<FollowUp>,
     /// Brokers that the rolling restart has yet to restart; `next_restart` is the time of the next attempt.
     rolling: Vec<String>,
     next_restart: SimTime,
+    /// The rule that forbade the last attempt to restart a broker.
+    restart_withheld_by: Option<KeepRule>,
     /// Nodes that were running when the step started.
     initially_running: Vec<String>,
     /// One for each of `clusters`.
@@ -130,6 +144,7 @@ pub async fn play(
         follow_ups: Vec::new(),
         rolling: Vec::new(),
         next_restart: now,
+        restart_withheld_by: None,
         initially_running: nodes.filter(runs).collect(),
         monitors,
         clusters,
@@ -180,6 +195,7 @@ impl Nemesis<'_> {
                 self.end(runner, sim, fault).await?;
             }
             if at >= self.until {
+                self.count_postponed_faults(runner);
                 return self.undo_all(runner, sim).await;
             }
             if let Some(slot) =
@@ -188,11 +204,9 @@ impl Nemesis<'_> {
                 self.next += 1;
                 self.inject_for_slot(runner, sim, &slot).await?;
             }
-            for (_, cluster, candidate) in
-                self.follow_ups.extract_if(.., |(when, ..)| *when <= at).collect::<Vec<_>>()
-            {
-                runner.select(cluster);
-                self.inject_follow_up(runner, sim, candidate).await?;
+            let due: Vec<FollowUp> = self.follow_ups.extract_if(.., |it| it.next_attempt <= at).collect();
+            for follow_up in due {
+                self.inject_follow_up(runner, sim, follow_up).await?;
             }
             if !self.rolling.is_empty() && self.next_restart <= at {
                 self.restart_next_broker(runner, sim).await?;
@@ -205,7 +219,7 @@ impl Nemesis<'_> {
         let slot = self.plan.slots.get(self.next).map(|slot| self.started_at + slot.at);
         let next_restart = (!self.rolling.is_empty()).then_some(self.next_restart);
         let ends = self.active.iter().map(|fault| fault.until);
-        let follow_ups = self.follow_ups.iter().map(|(when, ..)| *when);
+        let follow_ups = self.follow_ups.iter().map(|follow_up| follow_up.next_attempt);
         ends.chain(slot)
             .chain(follow_ups)
             .chain(next_restart)
@@ -284,7 +298,17 @@ impl Nemesis<'_> {
         };
         let candidates = draw.candidates();
         let health = self.health(runner, world);
-        let chosen = candidates.into_iter().find(|candidate| self.is_allowed(candidate, world, &health));
+
+        let mut withheld_by = None;
+        let chosen = candidates.into_iter().filter(|it| self.is_possible(it, world)).find(|candidate| {
+            let rule = self.forbidding_rule(candidate, &health);
+            withheld_by = withheld_by.or(rule);
+            rule.is_none()
+        });
+        if let Some(rule) = withheld_by {
+            runner.withheld_faults.add(rule, slot.kind.word(), 1);
+        }
+
         match chosen {
             Some(candidate) if !candidate.rolling.is_empty() => {
                 let now = sim.world().now();
@@ -294,25 +318,28 @@ impl Nemesis<'_> {
                 }
                 Ok(())
             }
-            Some(candidate) => self.inject(runner, sim, candidate).await,
+            Some(candidate) => self.inject(runner, sim, slot.kind, candidate).await,
             None => Ok(()),
         }
     }
 
-    /// Returns true if a fault conflicts with no active fault and breaks no kept property.
-    fn is_allowed(&self, candidate: &Candidate, world: &World, health: &ClusterHealth) -> bool {
+    /// Returns true if a fault conflicts with no other fault, so that only `keep` can forbid it.
+    fn is_possible(&self, candidate: &Candidate, world: &World) -> bool {
         // Powering off a disk that has faked an fsync destroys data that no guarantee covers.
         let faked_sync = |step: &Value| {
             let host = step["power_off"].as_str().and_then(|name| world.host(name));
             host.is_some_and(|host| world.has_faked_sync(host))
         };
-        let has_copies = !self.keeps_data()
-            || !candidate.inject.iter().any(may_lose_data)
-            || health.covers(&candidate.impact.down);
-        self.is_free(&candidate.keys)
-            && !candidate.inject.iter().any(faked_sync)
-            && health.broken_by(&self.chaos.keep, &candidate.impact).is_none()
-            && has_copies
+        self.is_free(&candidate.keys) && !candidate.inject.iter().any(faked_sync)
+    }
+
+    /// Returns the first rule of `keep` that a fault would break.
+    fn forbidding_rule(&self, candidate: &Candidate, health: &ClusterHealth) -> Option<KeepRule> {
+        let needs_copies = self.keeps_data() && candidate.inject.iter().any(may_lose_data);
+        match health.broken_by(&self.chaos.keep, &candidate.impact) {
+            None if needs_copies => health.broken_by_loss_of(&candidate.impact.down),
+            rule => rule,
+        }
     }
 
     /// Returns true if records acknowledged by enough replicas must never be lost.
@@ -325,26 +352,34 @@ impl Nemesis<'_> {
         &mut self,
         runner: &mut ScenarioRunner,
         sim: &mut Simulation,
-        mut candidate: Candidate,
+        follow_up: FollowUp,
     ) -> Result<(), RunFailure> {
+        let FollowUp { cluster, kind, mut candidate, .. } = follow_up;
+        runner.select(cluster);
         let world = sim.world();
         let is_alive = |name: &String| {
             let state = world.proc(name).map(|proc| world.state(proc));
             state.is_some_and(|state| !matches!(state, ProcState::Down | ProcState::Halted))
         };
-        let health = self.health(runner, world);
-        if !candidate.recovery.recover.iter().all(is_alive) || !self.is_allowed(&candidate, world, &health) {
-            self.follow_ups.push((world.now() + RETRY_INTERVAL, runner.selected(), candidate));
+
+        let is_possible =
+            candidate.recovery.recover.iter().all(is_alive) && self.is_possible(&candidate, world);
+        let withheld_by =
+            if is_possible { self.forbidding_rule(&candidate, &self.health(runner, world)) } else { None };
+        if !is_possible || withheld_by.is_some() {
+            let next_attempt = world.now() + RETRY_INTERVAL;
+            self.follow_ups.push(FollowUp { next_attempt, cluster, kind, candidate, withheld_by });
             return Ok(());
         }
         candidate.duration = Nanos(candidate.duration.0.min(self.until.since(world.now()).0));
-        self.inject(runner, sim, candidate).await
+        self.inject(runner, sim, kind, candidate).await
     }
 
     async fn inject(
         &mut self,
         runner: &mut ScenarioRunner,
         sim: &mut Simulation,
+        kind: ChaosKind,
         candidate: Candidate,
     ) -> Result<(), RunFailure> {
         let cluster = runner.selected();
@@ -352,8 +387,10 @@ impl Nemesis<'_> {
             self.execute(runner, sim, json).await?;
         }
         let now = sim.world().now();
-        self.follow_ups
-            .extend(candidate.follow_ups.into_iter().map(|(after, next)| (now + after, cluster, next)));
+        for (after, candidate) in candidate.follow_ups {
+            let next_attempt = now + after;
+            self.follow_ups.push(FollowUp { next_attempt, cluster, kind, candidate, withheld_by: None });
+        }
         if !candidate.keys.is_empty() {
             self.active.push(ActiveFault {
                 cluster,
@@ -391,8 +428,9 @@ impl Nemesis<'_> {
         let keys = vec![keys::process(&name), keys::ROLLING.to_owned()];
         let runs = sim.world().proc(&name).is_some_and(|p| sim.world().state(p) == ProcState::Running);
         let health = self.health(runner, sim.world());
-        let broken = health.broken_by(&self.chaos.keep, &impact);
-        if !self.is_free(&keys) || !runs || broken.is_some() {
+        let is_possible = runs && self.is_free(&keys);
+        self.restart_withheld_by = health.broken_by(&self.chaos.keep, &impact).filter(|_| is_possible);
+        if !is_possible || self.restart_withheld_by.is_some() {
             return Ok(());
         }
         self.rolling.remove(0);
@@ -404,7 +442,19 @@ impl Nemesis<'_> {
             keys,
             ..Candidate::default()
         };
-        self.inject(runner, sim, candidate).await
+        self.inject(runner, sim, ChaosKind::Admin, candidate).await
+    }
+
+    /// Counts the faults that `keep` has postponed until the end of the step as withheld.
+    fn count_postponed_faults(&self, runner: &mut ScenarioRunner) {
+        for follow_up in &self.follow_ups {
+            if let Some(rule) = follow_up.withheld_by {
+                runner.withheld_faults.add(rule, follow_up.kind.word(), 1);
+            }
+        }
+        if let Some(rule) = self.restart_withheld_by {
+            runner.withheld_faults.add(rule, ChaosKind::Admin.word(), 1);
+        }
     }
 
     async fn execute(
