@@ -109,7 +109,7 @@ fn heal_and_the_end_of_the_steps_deliver_what_is_held() {
 fn impossible_intercepts_are_refused_at_load() {
     for (intercept, expected) in [
         (json!({ "api": "produce", "do": "hold" }), "did you mean \"Produce\"?"),
-        (json!({ "api": "Vote", "do": "hold" }), "not an API that a broker serves"),
+        (json!({ "api": "LeaderAndIsr", "do": "hold" }), "not an API that a node serves"),
         (
             json!({ "api": "Produce", "do": { "error": "DUPLICATE_SEQUENCE_NUMBER" } }),
             "never answers Produce with DUPLICATE_SEQUENCE_NUMBER",
@@ -123,7 +123,7 @@ fn impossible_intercepts_are_refused_at_load() {
             json!({ "api": "Fetch", "group": "billing", "do": "hold" }),
             "Fetch requests cannot be selected by group",
         ),
-        (json!({ "api": "Fetch", "from": "broker-1", "do": "hold" }), "there is no client \"broker-1\""),
+        (json!({ "api": "Fetch", "from": "brokr-1", "do": "hold" }), "did you mean the node \"broker-1\"?"),
         (json!({ "api": "Fetch", "to": "shop", "do": "hold" }), "\"shop\" is a client"),
         (json!({ "api": "Fetch", "to": "controller-101", "do": "hold" }), "is not a broker"),
         (json!({ "api": "Fetch", "do": "hold", "close": false }), "goes only with drop_request"),

@@ -35,6 +35,7 @@ mod mirror_checkers;
 mod mirror_maker;
 mod mutants;
 mod no_effect;
+mod node_intercepts;
 mod nodes;
 mod openings;
 mod operations;

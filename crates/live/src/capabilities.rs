@@ -41,6 +41,7 @@ impl Capabilities for NodeKind {
                 "the proxy cannot signal a broker; hold the request, and signal the broker in a step"
             }
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
+            NodeIntercepts => "on real nodes, an intercept sees only the requests of clients",
             WriteIntercepts => "only the simulator sees a program's writes to its output and its files",
             Dependencies => {
                 "\"postgres\", \"redis\", \"needs\" and \"aliases\" need the simulated network: on this machine's, a \
@@ -141,6 +142,11 @@ mod tests {
                 r#"{ "intercept": { "api": "SqlCommit", "do": "hold" } }"#,
                 Some("SqlCommit"),
                 Some("SqlCommit"),
+            ),
+            (
+                r#"{ "intercept": { "api": "Fetch", "from": 2, "do": "hold" } }"#,
+                Some("intercept"),
+                Some("intercept"),
             ),
             (missed, None, None),
             (&missed_after_deletion, None, Some("missed")),

@@ -84,6 +84,7 @@ impl<W: Watcher> InterceptFilter<W> {
                 CloseBroker { conn } => out.push(Output::CloseBroker { conn: ConnId(conn.0) }),
                 CloseClient { conn } => out.push(Output::CloseClient { conn: ConnId(conn.0) }),
                 Hit(hit) => self.events.send(hit.client, SimEventKind::Intercept(Box::new(hit))),
+                ObstructionEnded(_) => unreachable!("no connection between nodes passes the proxy"),
                 NotInjected { rule, client, reason } => {
                     self.events.send(client, SimEventKind::NotInjected(rule, reason))
                 }

@@ -17,8 +17,8 @@ pub(crate) struct Entry {
     pub requests: String,
     pub action: String,
     pub optional: bool,
-    /// The programs to which its requests can go, with their names.
-    pub programs: Vec<(ProcId, String)>,
+    /// The programs, or between nodes the nodes, to which its requests can go, with their names.
+    pub receivers: Vec<(ProcId, String)>,
     pub hits: u64,
     /// The first client whose request could not get the intercept's error, and why.
     pub not_injected: Option<(String, Impossible)>,
@@ -76,9 +76,9 @@ impl Entry {
         let receiver = match hit.receiver {
             Receiver::Host => return format!("{} intercepted{name}: {action}", hit.api),
             Receiver::Broker(id) => format!("broker {id}"),
-            Receiver::Program(proc) => {
-                let program = self.programs.iter().find(|(known, _)| *known == proc);
-                program.expect("the rule selects only these programs").1.clone()
+            Receiver::Program(proc) | Receiver::Node(proc) => {
+                let receiver = self.receivers.iter().find(|(known, _)| *known == proc);
+                receiver.expect("the rule selects only these receivers").1.clone()
             }
         };
         format!("{} to {receiver} intercepted{name}: {action}", hit.api)

@@ -51,8 +51,10 @@ pub enum SimEventKind {
     Clock(String),
     /// The inspector found a request of this node that succeeded without permission.
     Unauthorized(String),
-    /// An intercept has acted on a request of this client, or on its response.
+    /// An intercept has acted on a request of this client or node, or on its response.
     Intercept(Box<crate::intercept::Hit>),
+    /// An intercept no longer keeps this node from getting responses.
+    ObstructionEnded(crate::intercept::Obstruction),
     /// An intercept has let a request of this client pass, because Kafka cannot give it the intercept's error.
     NotInjected(crate::intercept::RuleId, crate::intercept::Impossible),
 }

@@ -74,13 +74,13 @@ impl Film {
 
     fn find_intercepts(&self, history: &RunHistory, steps: &[usize]) -> Vec<Intercept> {
         let intercept = |fault: Fault| {
-            let How::Intercepted(api) = fault.how else { return None };
+            let (How::Intercepted(api) | How::Obstructed(api, _)) = fault.how else { return None };
             Some(Intercept {
                 fact: *steps.get(fault.step?)?,
                 process: history.name(fault.proc).to_owned(),
                 api: api.name().to_owned(),
                 since: self.micros(fault.from),
-                until: self.micros(fault.until?),
+                until: self.micros(fault.until.or(self.facts.last().map(|fact| fact.at.max(fault.from)))?),
             })
         };
         let processes = self.processes.iter().filter_map(|name| history.named(name));
@@ -114,7 +114,7 @@ impl<'a> Linker<'a> {
     /// Returns the fact with which a fault begins: that of its process, or else its step.
     fn fact_of(&self, fault: Fault) -> Option<usize> {
         let (facts, step) = (&self.film.facts, self.step(fault.step));
-        if matches!(fault.how, How::Link(..) | How::Disk(_) | How::Intercepted(_)) {
+        if matches!(fault.how, How::Link(..) | How::Disk(_) | How::Intercepted(_) | How::Obstructed(..)) {
             return step;
         }
         let first = facts.partition_point(|it| it.at < fault.from).max(step.unwrap_or(0));
@@ -135,9 +135,9 @@ impl<'a> Linker<'a> {
             Kind::Note | Kind::Output => self.last(Key::Step),
             Kind::Line { event: Some(event) } if event == "Intercepted" => {
                 let mut faults = history.faults_of(history.named(&self.film.processes[proc?.0 as usize])?);
-                self.fact_of(
-                    faults.rfind(|it| matches!(it.how, How::Intercepted(_)) && it.overlaps(&(at..=at)))?,
-                )
+                self.fact_of(faults.rfind(|it| {
+                    matches!(it.how, How::Intercepted(_) | How::Obstructed(..)) && it.overlaps(&(at..=at))
+                })?)
             }
             Kind::Process { event, .. } => self.process_cause(proc?, at, event),
             Kind::Registered { broker, .. } | Kind::Leaving { broker } => process(self.node(*broker)),

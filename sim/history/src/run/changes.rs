@@ -5,7 +5,7 @@ use reports::Cause;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::{Fault, Period, RunHistory, StepId};
+use super::{Fault, NodeTraffic, Period, RunHistory, StepId};
 
 /// The time that `kafka-leader-election` can take to start, and to reach the controller.
 const TOOL_TIME: Nanos = Nanos::from_secs(10);
@@ -70,7 +70,7 @@ impl RunHistory {
 
     /// Returns the step that has removed the last obstacle between two processes during a wait.
     pub(crate) fn repair(&self, from: ProcId, to: ProcId, wait: Period) -> Option<StepId> {
-        let faults = self.faults_on_path(from, to, &[]);
+        let faults = self.faults_on_traffic(from, to, NodeTraffic::Any);
         let ended = faults.filter(|it| it.is_harmful() && it.until.is_some_and(|at| wait.contains(&at)));
         ended.max_by_key(|it| it.until)?.ended_by
     }

@@ -27,6 +27,7 @@ impl RunHistory {
             SimEventKind::Proc(event) => self.on_process_event(at, proc, event),
             SimEventKind::Node(event) => self.on_node_event(at, proc, cluster, event),
             SimEventKind::Intercept(hit) => self.on_hit(at, hit.client, hit),
+            SimEventKind::ObstructionEnded(obstruction) => self.on_obstruction_ended(at, obstruction),
             _ => {}
         }
         !self.new_failures.is_empty()
@@ -39,6 +40,10 @@ impl RunHistory {
         };
         let at = at.max(self.steps[step].at);
         self.last_hit = Some((at, step));
+        if let Receiver::Node(receiver) = hit.receiver {
+            return self.on_node_hit(at, step, hit, receiver);
+        }
+
         let process = self.process_mut(client);
         let how = How::Intercepted(hit.api);
         let error = match &hit.action {

@@ -13,7 +13,7 @@ use wire::sans_io::Nanos;
 use wire::timer::Timer;
 use world::{ProcId, SimTime};
 
-use super::{Fault, How, Period, RECENT, RunHistory, before};
+use super::{Fault, How, NodeTraffic, Period, RECENT, RunHistory, before};
 
 /// Beyond this number, the oldest expiries are dropped. A voter that is cut off adds one every few seconds.
 const MAX_EXPIRIES: usize = 1 << 14;
@@ -85,7 +85,7 @@ impl RunHistory {
     /// Returns the fault that has kept a broker's heartbeats from a controller in the session before `at`.
     pub(crate) fn behind_silence(&self, broker: ProcId, controller: ProcId, at: SimTime) -> Option<Fault> {
         // A controller that starts gives each broker a new session.
-        let faults = self.faults_on_path(broker, controller, &[]);
+        let faults = self.faults_on_traffic(broker, controller, NodeTraffic::Session);
         let faults = faults.filter(|it| it.proc == broker || !it.ends_process());
         Fault::behind(self.last_session(broker, controller, at), faults)
     }
@@ -104,7 +104,8 @@ impl RunHistory {
     pub(crate) fn behind_lag(&self, follower: ProcId, leader: ProcId, at: SimTime) -> Option<Fault> {
         let configured = before(at, self.process(leader).timeouts.lag)..=at;
         let expiry = self.expiry(leader, follower, Peer::Follower, SimTime::ZERO..=at);
-        Fault::behind(expiry.map_or(configured, Expiry::silence), self.faults_on_path(follower, leader, &[]))
+        let faults = self.faults_on_traffic(follower, leader, NodeTraffic::Replication);
+        Fault::behind(expiry.map_or(configured, Expiry::silence), faults)
     }
 
     /// Returns the part of a quorum's `term` in which a fault can have caused the election at its end.
@@ -123,7 +124,7 @@ impl RunHistory {
         term: Period,
     ) -> Option<Fault> {
         let (cluster, _) = self.process(leader).node?;
-        let faults = voters.flat_map(|voter| self.faults_on_path(voter, leader, &[]));
+        let faults = voters.flat_map(|voter| self.faults_on_traffic(voter, leader, NodeTraffic::Quorum));
         Fault::behind(self.before_election(cluster, term), faults)
     }
 

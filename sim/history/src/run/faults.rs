@@ -52,6 +52,8 @@ pub enum How {
     Disk(FaultKind),
     /// Lasts from the first hit of an intercept to its last.
     Intercepted(Api),
+    /// An intercept of a node's requests to this node. Lasts from its first hit to the response that follows its last.
+    Obstructed(Api, ProcId),
     /// A fault of the link to this process.
     Link(LinkFaultKind, ProcId),
 }
@@ -137,7 +139,7 @@ impl Fault {
             How::Link(LinkFaultKind::Reset, _) => return HARMFUL_DELAY,
             // Connections that are open do not need the name.
             How::Link(LinkFaultKind::Unresolved, _) => (self.until, Nanos::from_secs(2)),
-            How::Link(..) | How::Disk(_) | How::Paused => (self.until, self.delay),
+            How::Link(..) | How::Obstructed(..) | How::Disk(_) | How::Paused => (self.until, self.delay),
             // What was lost does not come back when the fault ends.
             _ => (None, self.delay),
         };
@@ -218,7 +220,12 @@ impl RunHistory {
         apis: &[ApiKey],
     ) -> impl Iterator<Item = Fault> {
         let all = self.faults_between(from, to).chain(self.faults_of(to)).chain(self.faults_of(from));
-        all.filter(move |it| !matches!(it.how, How::Intercepted(api) if !api.kafka().is_some_and(|api| apis.contains(&api))))
+        all.filter(move |it| match it.how {
+            How::Intercepted(api) => api.kafka().is_some_and(|api| apis.contains(&api)),
+            // `faults_on_traffic` adds those that matter.
+            How::Obstructed(..) => false,
+            _ => true,
+        })
     }
 
     /// Describes a fault in the past tense.
@@ -236,7 +243,7 @@ impl RunHistory {
             How::Disk(kind) => (CauseKind::DiskFault, format!("on the disk of {name}, {kind}")),
             How::Intercepted(api) => {
                 let request = match api {
-                    Api::Kafka(key) => &format!("a {key} request"),
+                    Api::Kafka(_) | Api::MetadataFetch => &format!("a {api} request"),
                     Api::SqlCommit => "a database commit",
                     Api::HttpRequest => "an HTTP request",
                     Api::TcpWrite => "a TCP write",
@@ -245,6 +252,10 @@ impl RunHistory {
                 };
                 (CauseKind::Intercepted, format!("{request} of {name} was intercepted"))
             }
+            How::Obstructed(api, peer) => (
+                CauseKind::Intercepted,
+                format!("the {api} of {name} to {} was intercepted", self.name(peer)),
+            ),
             How::Link(kind, peer) => {
                 let peer = self.name(peer);
                 let text = match kind {

@@ -6,7 +6,7 @@ use scenario::ClusterId;
 use wire::ApiKey;
 use world::{ProcId, SimTime};
 
-use super::{Fault, Period, RunHistory};
+use super::{Fault, How, NodeTraffic, Period, RunHistory};
 
 /// The leaders of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -109,7 +109,9 @@ impl RunHistory {
         let mut faults: Vec<Fault> = copies.filter(|it| it.destroys_data() && it.overlaps(&period)).collect();
         if let Some(next) = next.filter(|next| *next != leader) {
             // What kept the record from the next leader, and the other copies from being elected.
-            let obstacles = self.faults_between(leader, next).chain(self.faults_of(next));
+            let own = self.faults_of(next).filter(|it| !matches!(it.how, How::Obstructed(..)));
+            let fetches = self.obstructions(next, leader, NodeTraffic::Replication);
+            let obstacles = self.faults_between(leader, next).chain(own).chain(fetches);
             let obstacles = obstacles.filter(|it| it.overlaps(&(record.at..=record.at)) && it.is_harmful());
             faults.extend(obstacles.max_by_key(|it| it.delay));
             let absences = followers.iter().flat_map(|proc| self.faults_of(*proc));

@@ -8,6 +8,7 @@ mod expiries;
 mod faults;
 mod leaders;
 mod members;
+mod obstructions;
 mod share;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, P
 pub(crate) use leaders::Election;
 pub use leaders::{Leaders, Term};
 pub(crate) use members::{GroupHistory, MemberChange};
+pub(crate) use obstructions::NodeTraffic;
 use share::ErrorStreaks;
 pub(crate) use share::{ErrorShares, RECENT, covers_most};
 

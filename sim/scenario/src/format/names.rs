@@ -111,6 +111,8 @@ pub(crate) struct Names<'a> {
     pub implementation: Implementation,
     pub nodes: Vec<String>,
     pub brokers: Vec<String>,
+    /// The brokers that are also controllers.
+    pub combined_nodes: Vec<String>,
     /// The racks of all nodes, with and without the prefix of their cluster.
     pub racks: SortedSet<String>,
     /// The clusters in whose data centre a client is located.
@@ -130,6 +132,8 @@ pub(crate) struct Names<'a> {
     /// The users of all clusters that have `security`.
     pub users: Vec<String>,
     pub aliases: SortedSet<String>,
+    /// The aliases that stand for nodes only.
+    node_aliases: SortedSet<String>,
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
     pub intercepts: SortedSet<String>,
@@ -157,6 +161,10 @@ impl<'a> Names<'a> {
             clusters: clusters.clone().filter(|cluster| !cluster.name.is_empty()).cloned().collect(),
             nodes: nodes().map(|(_, n)| n.name.clone()).collect(),
             brokers: nodes().filter(|(_, n)| n.broker).map(|(_, n)| n.name.clone()).collect(),
+            combined_nodes: nodes()
+                .filter(|(_, n)| n.broker && n.controller)
+                .map(|(_, n)| n.name.clone())
+                .collect(),
             racks: nodes()
                 .filter_map(|(cluster, n)| {
                     cluster.rack_of(n).map(|rack| [rack.to_owned(), cluster.qualify(rack)])
@@ -186,6 +194,7 @@ impl<'a> Names<'a> {
             groups: clients.iter().filter_map(group_of).collect(),
             users: super::security::all_users(clusters.clone()),
             aliases: SortedSet::new(),
+            node_aliases: SortedSet::new(),
             background: SortedSet::new(),
             snapshots: SortedSet::new(),
             intercepts: SortedSet::new(),
@@ -193,6 +202,32 @@ impl<'a> Names<'a> {
             line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             variants,
             warnings: Vec::new(),
+        }
+    }
+
+    pub(crate) fn define_alias(&mut self, name: &str, is_of_nodes: bool) {
+        self.aliases.insert(name.to_owned());
+        self.node_aliases.retain(|alias| alias != name);
+        if is_of_nodes {
+            self.node_aliases.insert(name.to_owned());
+        }
+    }
+
+    /// Returns true if a name stands for one or more nodes, and for nothing else.
+    pub(crate) fn is_of_nodes(&self, name: &str) -> bool {
+        let is_cluster = |name: &str| self.clusters.iter().any(|cluster| cluster.name == name);
+        let local =
+            name.split_once('/').filter(|(prefix, _)| is_cluster(prefix)).map_or(name, |(_, rest)| rest);
+        matches!(local, "brokers" | "controllers")
+            || is_cluster(name)
+            || self.nodes.iter().any(|node| node == name)
+            || self.node_aliases.contains(name)
+    }
+
+    pub(crate) fn selects_nodes(&self, target: &Target) -> bool {
+        match target {
+            Target::Name(name) => self.is_of_nodes(name),
+            other => !matches!(other, Target::OutsideClient(_)),
         }
     }
 

@@ -141,9 +141,7 @@ pub(crate) fn step(
     let alias = text("as");
     if let Some(name) = &alias {
         names.check_not_a_cluster(name, tree.required("as")?)?;
-        let scope =
-            if matches!(verb, Verb::Intercept(_)) { &mut names.intercepts } else { &mut names.aliases };
-        scope.insert(name.clone());
+        define_alias(name, &verb, names);
     }
     Ok(Step {
         index,
@@ -160,6 +158,30 @@ pub(crate) fn step(
         cluster_id: tree.optional("cluster_id", super::verbs::cluster_id)?,
         covered: tree.field("covered").and_then(Tree::boolean).unwrap_or(false),
     })
+}
+
+/// Brings the name in a step's `as` into scope.
+fn define_alias(name: &str, verb: &Verb, names: &mut Names<'_>) {
+    let are_nodes = |targets: &[crate::Target]| targets.iter().all(|target| names.selects_nodes(target));
+    let is_of_nodes = match verb {
+        Verb::Intercept(_) => {
+            names.intercepts.insert(name.to_owned());
+            return;
+        }
+        Verb::Kill(targets)
+        | Verb::Stop(targets, _)
+        | Verb::Pause(targets)
+        | Verb::Resume(targets)
+        | Verb::Start(targets) => are_nodes(targets),
+        Verb::Roll(roll) => are_nodes(&roll.targets),
+        Verb::Cut(cut) | Verb::Reset(cut) => are_nodes(&cut.a),
+        Verb::Link(link) => are_nodes(&link.from),
+        Verb::Clock(clock) => names.selects_nodes(&clock.node),
+        Verb::PowerOff(..) | Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => true,
+        _ => false,
+    };
+
+    names.define_alias(name, is_of_nodes);
 }
 
 /// Returns the keys that a step with this verb can have besides it.

@@ -34,6 +34,9 @@ pub(super) const ERRORS: ValueSet = ValueSet::long(
 
 /// Returns the APIs that an intercept can name: Kafka's, then those of programs.
 pub(super) fn known_apis() -> impl Iterator<Item = Api> {
-    let kafka = intercept::client_apis().iter().copied().map(Api::Kafka);
+    let of_clients = intercept::client_apis();
+    let of_nodes =
+        intercept::NODE_APIS.iter().map(|(api, ..)| api).filter(move |api| !of_clients.contains(api));
+    let kafka = of_clients.iter().chain(of_nodes).copied().map(Api::Kafka);
     kafka.chain(Api::BETWEEN_PROGRAMS).chain(Api::WRITES)
 }

@@ -69,7 +69,7 @@ impl Capabilities for ApacheNodes {
             | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges
             | ReleaseChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill
             | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | Chaos | CoveredLoss
-            | DeletionCauses | DynamicQuorum | NodeCheckers => return Ok(()),
+            | DeletionCauses | DynamicQuorum | NodeCheckers | NodeIntercepts => return Ok(()),
         }))
     }
 }

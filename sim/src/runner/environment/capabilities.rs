@@ -49,6 +49,8 @@ pub enum Capability {
     NameResolution,
     /// `intercept` and `release`.
     Intercepts,
+    /// An `intercept` of requests between nodes.
+    NodeIntercepts,
     /// An `intercept` of a program's writes to its output or its files.
     WriteIntercepts,
     /// An `intercept` that signals the broker that receives a request.
@@ -298,6 +300,7 @@ impl Check<'_> {
             }
             Verb::Reset(_) => require(Capability::ConnectionReset)?,
             Verb::Names(_) => require(Capability::NameResolution)?,
+            Verb::Intercept(intercept) if intercept.is_between_nodes => require(Capability::NodeIntercepts)?,
             Verb::Intercept(intercept) if intercept.is_between_programs() => {
                 self.require(Capability::LinksBetweenPrograms, origin, intercept.apis[0].name())?;
             }

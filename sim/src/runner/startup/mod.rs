@@ -12,6 +12,7 @@ use world::{ProcId, ProcSpec, ProcState, ProcessFactory};
 
 use super::environment::capabilities;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use super::steps::intercepts::selects_node_requests_by_topic;
 use super::{RunFailure, ScenarioRunner};
 use crate::build;
 
@@ -24,6 +25,9 @@ impl ScenarioRunner {
         let scenario = self.scenario.clone();
         scenario.check_programs_allowed().map_err(RunFailure::expectation)?;
         capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
+        if let Some(stage) = env.simulator().filter(|_| selects_node_requests_by_topic(&scenario)) {
+            stage.world_mut().track_follower_sessions();
+        }
         for id in self.cluster_ids() {
             self.select(id);
             self.start_nodes(env).await?;

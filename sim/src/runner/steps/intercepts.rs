@@ -13,10 +13,18 @@ use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 /// Returns whether the connections of a scenario's clients must pass an [`Interceptor`](world::intercept::Interceptor).
 pub fn uses_intercepts(scenario: &Scenario) -> bool {
     any_verb(&scenario.steps, &|verb| match verb {
-        Verb::Intercept(_) => true,
+        Verb::Intercept(intercept) => !intercept.is_between_nodes,
         Verb::Chaos(chaos) => chaos.faults.iter().any(|(kind, _)| kind.is_intercept()),
         _ => false,
     })
+}
+
+/// Returns whether a scenario selects requests between nodes by their topic.
+pub(crate) fn selects_node_requests_by_topic(scenario: &Scenario) -> bool {
+    any_verb(
+        &scenario.steps,
+        &|verb| matches!(verb, Verb::Intercept(it) if it.is_between_nodes && it.topic.is_some()),
+    )
 }
 
 impl ScenarioRunner {
@@ -27,41 +35,26 @@ impl ScenarioRunner {
         intercept: &Intercept,
     ) -> Result<(), RunFailure> {
         let probe = env.probe();
-        let everybody: Vec<Target> =
-            self.scenario.clients.iter().map(|client| Target::Name(client.name.clone())).collect();
-        let from = if intercept.from.is_empty() { &everybody } else { &intercept.from };
         self.check_writers(probe, intercept)?;
-        let (mut brokers, mut processes, by_process) =
-            (Vec::new(), Vec::new(), self.scenario.has_named_clusters());
-        let programs = self.receiving_programs(probe, intercept)?;
-        let to_brokers = if intercept.is_between_programs() { &[][..] } else { &intercept.to };
-        processes.extend(programs.iter().map(|(proc, _)| *proc));
-        for target in to_brokers {
-            if !by_process {
-                brokers.extend(self.resolve_node_ids(probe, target)?);
-                continue;
-            }
-            for name in self.resolve(probe, target)? {
-                self.scenario.cluster_of_node(&name).ok_or_else(|| TargetError::NotANode(name.clone()))?;
-                processes.push(process_named(probe, &name)?);
-            }
-        }
+        let receivers = match intercept.is_between_nodes {
+            true => self.selected_nodes(probe, &intercept.to)?,
+            false => self.receiving_programs(probe, intercept)?,
+        };
         let rule = Rule {
             id: RuleId(self.observer.intercepts.0.len() as u32),
-            filter: Filter {
-                apis: intercept.apis.clone(),
-                // Without declared clients, all outside ones are selected.
-                clients: (!from.is_empty()).then(|| self.client_processes(probe, from)).transpose()?,
-                brokers: (!to_brokers.is_empty() && !by_process).then_some(brokers),
-                receivers: (!processes.is_empty()).then_some(processes),
-                topic: intercept.topic.clone(),
-                group: intercept.group.clone(),
-            },
+            filter: self.request_filter(probe, intercept, &receivers)?,
             skip: intercept.skip,
             times: intercept.times,
-            action: intercept.action.try_map(|victims| self.client_processes(probe, victims))?,
+            action: intercept
+                .action
+                .try_map(|victims| self.intercepted_processes(probe, intercept, victims))?,
         };
-        let (requests, action) = (describe_requests(intercept), intercept.action.describe(intercept.apis[0]));
+
+        let requests = describe_requests(intercept);
+        let action = match intercept.is_between_nodes {
+            true => intercept.action.describe_between_nodes(),
+            false => intercept.action.describe(intercept.apis[0]),
+        };
         let name = step.alias.as_ref().map_or(String::new(), |name| format!(" as {name}"));
         self.log_step(env.now(), step, format!("intercept {requests}{name}: {action}"));
         let entry = Entry {
@@ -69,12 +62,71 @@ impl ScenarioRunner {
             requests,
             action,
             optional: intercept.optional,
-            programs,
+            receivers,
             hits: 0,
             not_injected: None,
         };
         self.observer.intercepts.0.push(entry);
         control(env, Control::Add(Box::new(rule)))
+    }
+
+    /// Resolves the conditions of an intercept. `receivers` is empty for requests from clients to brokers.
+    fn request_filter(
+        &self,
+        probe: &impl ClusterProbe,
+        intercept: &Intercept,
+        receivers: &[(ProcId, String)],
+    ) -> Result<Filter, RunFailure> {
+        let processes = |named: &[(ProcId, String)]| named.iter().map(|(proc, _)| *proc).collect::<Vec<_>>();
+        let mut filter = Filter {
+            apis: intercept.apis.clone(),
+            is_between_nodes: intercept.is_between_nodes,
+            topic: intercept.topic.clone(),
+            group: intercept.group.clone(),
+            ..Filter::default()
+        };
+
+        if !receivers.is_empty() {
+            filter.receivers = Some(processes(receivers));
+        } else if self.scenario.has_named_clusters() && !intercept.to.is_empty() {
+            filter.receivers = Some(processes(&self.selected_nodes(probe, &intercept.to)?));
+        } else {
+            for target in &intercept.to {
+                filter.brokers.get_or_insert_default().extend(self.resolve_node_ids(probe, target)?);
+            }
+        }
+
+        let everybody: Vec<Target> =
+            self.scenario.clients.iter().map(|client| Target::Name(client.name.clone())).collect();
+        let from = if intercept.from.is_empty() && !intercept.is_between_nodes {
+            &everybody
+        } else {
+            &intercept.from
+        };
+        // Otherwise all nodes are selected, or all outside clients.
+        if !from.is_empty() {
+            filter.clients = Some(self.intercepted_processes(probe, intercept, from)?);
+        }
+        Ok(filter)
+    }
+
+    /// Returns the process and the name of each node that targets select, or of all nodes if there is no target.
+    fn selected_nodes(
+        &self,
+        probe: &impl ClusterProbe,
+        targets: &[Target],
+    ) -> Result<Vec<(ProcId, String)>, RunFailure> {
+        let mut names = Vec::new();
+        if targets.is_empty() {
+            names.extend(self.scenario.all_nodes().map(|node| node.name.clone()));
+        }
+        for target in targets {
+            names.extend(self.resolve(probe, target)?);
+        }
+        if let Some(name) = names.iter().find(|name| self.scenario.cluster_of_node(name).is_none()) {
+            return Err(TargetError::NotANode(name.clone()).into());
+        }
+        names.into_iter().map(|name| Ok((process_named(probe, &name)?, name))).collect()
     }
 
     /// Refuses to intercept the writes of a process that has none, or whose system calls are not supervised.
@@ -166,9 +218,11 @@ impl ScenarioRunner {
         )))
     }
 
-    fn client_processes(
+    /// Resolves the senders or the victims of an intercept.
+    fn intercepted_processes(
         &self,
         probe: &impl ClusterProbe,
+        intercept: &Intercept,
         targets: &[Target],
     ) -> Result<Vec<ProcId>, RunFailure> {
         let known: Vec<String> = self.scenario.clients.iter().flat_map(Client::processes).collect();
@@ -179,7 +233,9 @@ impl ScenarioRunner {
                 continue;
             }
             for name in self.resolve(probe, target)? {
-                if !known.contains(&name) {
+                let is_allowed_node =
+                    intercept.is_between_nodes && self.scenario.cluster_of_node(&name).is_some();
+                if !known.contains(&name) && !is_allowed_node {
                     return Err(RunFailure::in_verb("intercept", format!("{name} is not a client")));
                 }
                 procs.push(process_named(probe, &name)?);

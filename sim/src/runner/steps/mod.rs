@@ -199,9 +199,9 @@ impl ScenarioRunner {
             (None, None, Some(version)) => format!("start on Apache Kafka {version}:"),
             (None, None, None) => "start".to_owned(),
         };
-        // A scenario cannot know which broker an intercept has killed.
-        let starts_only_those_down =
-            matches!(targets, [Target::Name(name)] if name == "brokers") && !step.reconfigures();
+        // A scenario cannot know which node an intercept has killed.
+        let starts_only_those_down = matches!(targets, [Target::Name(name)] if name == "brokers" || name == "controllers")
+            && !step.reconfigures();
         for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));

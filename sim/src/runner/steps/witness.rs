@@ -142,13 +142,18 @@ impl ScenarioRunner {
                 "this clock is right already",
             ),
             // Any other process that runs already makes the step fail.
-            Verb::Start(targets) if matches!(&targets[..], [Target::Name(name)] if name == "brokers") => {
+            Verb::Start(targets) if matches!(&targets[..], [Target::Name(name)] if name == "brokers" || name == "controllers") =>
+            {
                 let is_down = |name: &String| world.proc(name).is_some_and(|proc| !world.is_alive(proc));
-                // Whether an intercept has killed a broker can depend on the seed.
+                // Whether an intercept has killed a node can depend on the seed.
                 let may_be_down = self.observer.faults.has_any(&[VerbKind::Intercept]);
                 (
                     may_be_down || self.resolve(world, &targets[0]).ok()?.iter().any(is_down),
-                    "no broker is down",
+                    if targets[0].to_string() == "brokers" {
+                        "no broker is down"
+                    } else {
+                        "no controller is down"
+                    },
                 )
             }
             _ => return None,

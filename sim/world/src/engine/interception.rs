@@ -4,7 +4,8 @@
 //! it. Links therefore apply to both as usual, also to an injected error. While no rule acts, frames pass without
 //! taking time, and the digest is that of a run without it.
 //!
-//! Between two programs, it is at the socket of the one that has accepted the connection.
+//! Between two programs or two nodes, it is at the socket of the one that has accepted the connection. A connection
+//! between nodes passes it only from the time at which a rule selects its ends, so such a rule needs no preparation.
 
 use bytes::Bytes;
 use wire::Rope;
@@ -25,7 +26,11 @@ use crate::queue::Kind;
 #[derive(Clone, Default)]
 pub(super) struct Interception {
     machine: Interceptor,
-    /// The connections from clients, by the node's process and its id for them.
+    /// Whether the connections of clients and programs pass the interceptor.
+    has_clients: bool,
+    /// Whether all connections between nodes pass it, whatever the rules.
+    has_all_nodes: bool,
+    /// The connections that pass it, by the process that has accepted them and its id for them.
     keys: SortedMap<(u32, ConnId), ConnKey>,
     sockets: SortedMap<ConnKey, Socket>,
     opened: u64,
@@ -58,7 +63,13 @@ pub(super) enum Forwarded {
 impl World {
     /// Routes the connections that clients open from now on through an [`Interceptor`].
     pub fn enable_intercepts(&mut self) {
-        self.interception.get_or_insert_default();
+        self.interception.get_or_insert_default().has_clients = true;
+    }
+
+    /// Routes the connections that nodes open from now on through the interceptor, which then knows the topics of their
+    /// fetch sessions.
+    pub fn track_follower_sessions(&mut self) {
+        self.interception.get_or_insert_default().has_all_nodes = true;
     }
 
     pub(super) fn interceptor(&self) -> Option<&Interceptor> {
@@ -67,6 +78,7 @@ impl World {
 
     /// Enables intercepts, and records the calls of clients from now on.
     pub fn start_census(&mut self) {
+        self.enable_intercepts();
         self.interception.get_or_insert_default().machine.start_census();
     }
 
@@ -74,10 +86,52 @@ impl World {
         self.interception.as_ref()?.machine.census()
     }
 
-    /// Changes the rules. Returns false if intercepts are not enabled.
+    /// Changes the rules. Returns false for a rule that needs frames which have not passed the interceptor.
     pub(super) fn control_intercepts(&mut self, control: Control) -> bool {
+        let mut selects_nodes = false;
+        if let Control::Add(rule) = &control {
+            let state = self.interception.get_or_insert_default();
+            selects_nodes = rule.filter.is_between_nodes;
+            let lacks_clients = !selects_nodes && !state.has_clients;
+            let lacks_sessions = rule.filter.needs_follower_sessions() && !state.has_all_nodes;
+            if lacks_clients || lacks_sessions {
+                return false;
+            }
+        }
+
         self.intercept_between_steps(Input::Control(control));
-        self.interception.is_some()
+        if selects_nodes {
+            self.adopt_node_connections();
+        }
+        true
+    }
+
+    /// Registers the open connections between nodes that a new rule selects.
+    fn adopt_node_connections(&mut self) {
+        for ProcId(p) in self.procs() {
+            for (conn, end) in self.net.accepted_by(p) {
+                let is_from_node = self.node_config(ProcId(self.net.proc_at(end.peer()))).is_some();
+                if is_from_node && self.intercepted(p, conn).is_none() {
+                    self.intercept_accepted(p, conn, end);
+                }
+            }
+        }
+    }
+
+    /// Gives the interceptor the ids that the ends of a connection have for the topics of rules between nodes. Unlike
+    /// clients, nodes do not get them from Metadata responses.
+    fn share_topic_ids(&mut self, p: u32, conn: ConnId) {
+        let mut known = Vec::new();
+        for name in self.interceptor().into_iter().flat_map(Interceptor::topics_between_nodes) {
+            let sender = self.net.peer_of(p, conn).map(|(_, sender, _)| sender);
+            let nodes = sender.into_iter().chain([p]).filter_map(|proc| self.node_view(ProcId(proc)));
+            known.extend(nodes.filter_map(|node| Some((node.image().topics.id_of(name)?, name.clone()))));
+        }
+
+        let Some(state) = &mut self.interception else { return };
+        for (id, name) in known {
+            state.machine.learn_topic(id, name);
+        }
     }
 
     pub(super) fn take_signals(&mut self) -> Vec<(ProcId, Signal)> {
@@ -94,12 +148,20 @@ impl World {
         Step::Internal
     }
 
-    /// Registers a connection that `p` has accepted, if it is from a client to a node, or between two programs.
+    /// Registers a connection that `p` has accepted, if rules can select its requests.
     pub(super) fn intercept_accepted(&mut self, p: u32, conn: ConnId, end: EndRef) {
         let Some(state) = &mut self.interception else { return };
         let (key, client) = (ConnKey(state.opened + 1), ProcId(self.net.proc_at(end.peer())));
         let opened = match [client.0, p].map(|proc| &self.procs[proc as usize].spec.factory) {
+            // A node's connection to itself crosses no network.
+            [ProcessFactory::Node(_), ProcessFactory::Node(_)]
+                if client.0 != p
+                    && (state.has_all_nodes || state.machine.selects_nodes(client, ProcId(p))) =>
+            {
+                Input::NodeOpened { conn: key, client, server: ProcId(p) }
+            }
             [ProcessFactory::Node(_), _] => return,
+            _ if !state.has_clients => return,
             [_, ProcessFactory::Node(setup)] => {
                 Input::Opened { conn: key, client, broker: setup.config.node_id }
             }
@@ -118,7 +180,7 @@ impl World {
         }
     }
 
-    /// Takes a frame that `p` is about to read. Returns it unless it is a client's request.
+    /// Takes a frame that `p` is about to read. Returns it unless its connection is registered.
     #[cold]
     pub(super) fn intercept_request(
         &mut self,
@@ -132,11 +194,12 @@ impl World {
         if let Some(tape) = &mut self.capture {
             tape.taken(self.now, p, end, self.net.proc_at(end.peer()), frame.len());
         }
+        self.share_topic_ids(p, conn);
         self.intercept(Input::Request { conn: key, frame });
         None
     }
 
-    /// Takes a frame that `p` writes, with its size prefix. Returns it unless it is a response to a client.
+    /// Takes a frame that `p` writes, with its size prefix. Returns it unless its connection is registered.
     pub(super) fn intercept_response(&mut self, p: u32, conn: ConnId, mut frame: Rope) -> Option<Rope> {
         let Some(key) = self.intercepted(p, conn) else { return Some(frame) };
         frame.advance(4);
@@ -144,7 +207,7 @@ impl World {
         None
     }
 
-    /// Takes the notification that the peer of `p` is gone. Returns false unless that peer is a client.
+    /// Takes the notification that the peer of `p` is gone. Returns false unless the connection is registered.
     pub(super) fn intercept_closed(&mut self, p: u32, conn: ConnId, error: ConnError) -> bool {
         let (Some(key), Some(state)) = (self.intercepted(p, conn), &mut self.interception) else {
             return false;
@@ -255,6 +318,15 @@ impl World {
             Output::NotInjected { rule, client, reason } => {
                 let kind = SimEventKind::NotInjected(rule, reason);
                 self.events.push(SimEvent { at: self.now, proc: Some(client), frame: None, kind });
+            }
+            Output::ObstructionEnded(obstruction) => {
+                let kind = SimEventKind::ObstructionEnded(obstruction);
+                self.events.push(SimEvent {
+                    at: self.now,
+                    proc: Some(obstruction.sender),
+                    frame: None,
+                    kind,
+                });
             }
             Output::Hit(hit) => {
                 self.digest.item(

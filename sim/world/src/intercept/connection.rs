@@ -10,7 +10,7 @@ use super::error_response::{can_fail, error_frame, fail_applied};
 use super::possible::{Impossible, further_errors, stage_of};
 use super::request::{FetchSession, Header, Request};
 use super::rule::{Action, Api, Hit, Receiver, Rule, RuleId, Stage};
-use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, Shared};
+use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Obstruction, Output, Shared};
 use crate::{ProcId, SimTime};
 
 /// The number of responses behind a held one at which no more requests are forwarded.
@@ -20,7 +20,7 @@ const MAX_OWED: usize = 1024;
 pub(super) struct Connection {
     key: ConnKey,
     client: ProcId,
-    broker: i32,
+    receiver: Receiver,
     pub broker_process: Option<ProcId>,
     held_request: Option<Held>,
     /// The requests that no rule has seen yet.
@@ -32,6 +32,8 @@ pub(super) struct Connection {
     session: FetchSession,
     /// The member id in the last Heartbeat or SyncGroup.
     classic_member: String,
+    /// The kind of the last request, if the client is a node. A node has one request in flight on each connection.
+    node_api: Option<Api>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,11 +77,11 @@ enum Fate {
 }
 
 impl Connection {
-    pub fn new(key: ConnKey, client: ProcId, broker: i32) -> Connection {
+    pub fn new(key: ConnKey, client: ProcId, receiver: Receiver) -> Connection {
         Connection {
             key,
             client,
-            broker,
+            receiver,
             held_request: None,
             queue: VecDeque::new(),
             queued_bytes: 0,
@@ -89,6 +91,7 @@ impl Connection {
             broker_process: None,
             session: FetchSession::default(),
             classic_member: String::new(),
+            node_api: None,
         }
     }
 
@@ -219,7 +222,7 @@ impl Connection {
     /// that whether it is applied does not depend on timing.
     fn is_blocked(&self) -> bool {
         let is_doomed = matches!(self.owed.back(),
-            Some(Owed::Awaited { claim: Some((_, action)), .. }) if action.loses_frame(self.client, Receiver::Broker(self.broker)));
+            Some(Owed::Awaited { claim: Some((_, action)), .. }) if action.loses_frame(self.client, self.receiver));
         let is_congested = self.owed.len() >= MAX_OWED && matches!(self.owed.front(), Some(Owed::Held(_)));
         self.held_request.is_some() || self.is_broken() || is_doomed || is_congested
     }
@@ -227,6 +230,11 @@ impl Connection {
     fn send_to_client(&self, frame: Rope, cx: &mut Context<'_>) {
         if self.client_side == ClientSide::Open {
             cx.out.push(Output::ToClient { conn: self.key, frame });
+            cx.end_obstructions(|it| {
+                it.sender == self.client
+                    && Receiver::Node(it.receiver) == self.receiver
+                    && Some(it.api) == self.node_api
+            });
         }
     }
 
@@ -253,7 +261,11 @@ impl Connection {
         if let Some(response) = self.evict_unknown_session(&request, cx) {
             return self.owed.push_back(Owed::Ready(response));
         }
-        self.count(&request, cx);
+        match self.receiver {
+            Receiver::Node(_) if request.fetches_metadata_log() => self.node_api = Some(Api::MetadataFetch),
+            Receiver::Node(_) => self.node_api = Some(Api::Kafka(request.header.api)),
+            _ => self.count(&request, cx),
+        }
         let (header, has_response) = (request.header, request.header.has_response);
         let (mut claim, error) = self.claim(&request, cx);
         let fate = match claim.take_if(|(_, action)| action.stage() == Stage::Request || !has_response) {
@@ -271,6 +283,12 @@ impl Connection {
         if has_response {
             self.owed.push_back(Owed::Awaited { header, claim });
         }
+    }
+
+    /// Returns the kind of a request, as rules and hits name it.
+    fn api_of(&self, header: Header) -> Api {
+        let is_of_metadata = header.api == ApiKey::Fetch && self.node_api == Some(Api::MetadataFetch);
+        if is_of_metadata { Api::MetadataFetch } else { Api::Kafka(header.api) }
     }
 
     /// Adds a request to the census.
@@ -305,10 +323,13 @@ impl Connection {
         let has_place = |code: &ErrorCode| response(*code).is_some();
         let matches = |rule: &Rule| {
             let filter = &rule.filter;
-            let is_selected = |api| filter.apis.contains(&Api::Kafka(api));
-            (is_selected(request.header.api) || request.implied_api().is_some_and(is_selected))
+            let is_selected = |api| filter.apis.contains(&api);
+            let is_receiver = |id: &i32| Receiver::Broker(*id) == self.receiver;
+            (is_selected(self.api_of(request.header))
+                || request.implied_api().map(Api::Kafka).is_some_and(is_selected))
+                && filter.is_between_nodes == matches!(self.receiver, Receiver::Node(_))
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
-                && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
+                && filter.brokers.as_ref().is_none_or(|brokers| brokers.iter().any(is_receiver))
                 && filter
                     .receivers
                     .as_ref()
@@ -364,8 +385,12 @@ impl Connection {
     /// Applies an action to a request or a response. A request without a response is also treated as its response, and
     /// then always passes: the broker applies it.
     fn apply(&self, rule: RuleId, action: Action, header: Header, frame: Rope, cx: &mut Context<'_>) -> Fate {
-        let (receiver, api) = (Receiver::Broker(self.broker), Api::Kafka(header.api));
-        let hit = Hit { rule, client: self.client, receiver, api, action };
+        let api = self.api_of(header);
+        if let Receiver::Node(receiver) = self.receiver {
+            cx.begin_obstruction(Obstruction { rule, sender: self.client, receiver, api });
+        }
+
+        let hit = Hit { rule, client: self.client, receiver: self.receiver, api, action };
         match cx.apply(hit, self.broker_process, header.has_response) {
             Effect::Passes => Fate::Passes(frame),
             Effect::Held { until } => Fate::Held(Held { frame, rule, until }),

@@ -11,13 +11,14 @@
 //! As on TCP, requests and responses of one connection keep their order: whatever follows a held frame waits for it, and
 //! nothing follows a dropped one.
 //!
-//! The simulated world also reports the connections between programs, with [`Input::StreamOpened`], and the writes of
-//! programs, with [`Input::Wrote`].
+//! The simulated world also reports the connections between nodes, with [`Input::NodeOpened`], those between programs,
+//! with [`Input::StreamOpened`], and the writes of programs, with [`Input::Wrote`].
 
 mod census;
 mod connection;
 mod effect;
 mod error_response;
+mod nodes;
 mod possible;
 mod request;
 mod rule;
@@ -34,6 +35,7 @@ use crate::{ProcId, SimTime};
 pub use census::{CallKind, Calls, Census};
 use connection::Connection;
 pub use error_response::{all_errors, can_fail};
+pub use nodes::{NODE_APIS, NodeRole, Obstruction};
 pub use possible::{Impossible, can_return};
 use request::Topics;
 pub use request::{client_apis, names_group, names_topic};
@@ -59,6 +61,13 @@ pub enum Input {
         conn: ConnKey,
         client: ProcId,
         broker: i32,
+    },
+    /// The node `client` has a connection to the node `server`, which other inputs and outputs call the broker. The
+    /// connection may have had frames already.
+    NodeOpened {
+        conn: ConnKey,
+        client: ProcId,
+        server: ProcId,
     },
     /// The program `client` has connected to the program `server`, which other inputs and outputs call the broker. A
     /// frame is any bytes, or none for a half-close. The last output is always [`Output::CloseBroker`].
@@ -125,6 +134,7 @@ pub enum Output {
         signal: Signal,
     },
     Hit(Hit),
+    ObstructionEnded(Obstruction),
     /// A rule has let a request pass, because Kafka cannot give it the rule's error. Comes once for each rule.
     NotInjected {
         rule: RuleId,
@@ -161,6 +171,7 @@ struct Shared {
     /// The times at which a delay ends, unordered. One may remain after its frame is gone.
     wakeups: Vec<SimTime>,
     pauses: Vec<Pause>,
+    obstructions: Vec<Obstruction>,
     /// The rules that have had their [`Output::NotInjected`].
     not_injected: Vec<RuleId>,
     /// Whether connections may have had frames that did not pass.
@@ -228,10 +239,8 @@ impl Interceptor {
             Input::Wrote { client, api, count } => {
                 Context { now, shared: &mut self.shared, out }.on_writes(client, api, count);
             }
-            Input::Opened { conn, client, broker } => {
-                let previous = self.connections.insert(conn, Connection::new(conn, client, broker));
-                assert!(previous.is_none(), "the driver reused {conn:?}");
-            }
+            Input::Opened { conn, client, broker } => self.open(conn, client, Receiver::Broker(broker)),
+            Input::NodeOpened { conn, client, server } => self.open(conn, client, Receiver::Node(server)),
             Input::StreamOpened { conn, client, server } => {
                 let previous = self.streams.insert(conn, Stream::new(conn, client, server));
                 assert!(previous.is_none(), "the driver reused {conn:?}");
@@ -276,6 +285,11 @@ impl Interceptor {
         !self.shared.rules.any_active(|_| true) && self.connections.values().all(Connection::is_unaffected)
     }
 
+    fn open(&mut self, conn: ConnKey, client: ProcId, receiver: Receiver) {
+        let previous = self.connections.insert(conn, Connection::new(conn, client, receiver));
+        assert!(previous.is_none(), "the driver reused {conn:?}");
+    }
+
     fn update(
         &mut self,
         now: SimTime,
@@ -313,6 +327,7 @@ impl Interceptor {
         let over = shared.pauses.extract_if(.., |pause| expiry.selects(pause.rule, Some(pause.until)));
         out.extend(over.map(|pause| Output::Signal { proc: pause.proc, signal: Signal::Resume }));
         let mut cx = Context { now, shared, out };
+        cx.end_obstructions(|it| expiry.selects(it.rule, None));
         self.connections.retain(|_, connection| {
             // The wakeups up to `now` are gone, whatever the reason for this call.
             connection.expire(Expiry::DueAt(now), &mut cx);

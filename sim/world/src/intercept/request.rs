@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use broker_core::api::incoming::BROKER_APIS;
+use broker_core::raft::METADATA_TOPIC;
 use wire::frame::{RequestHeader, decode_response};
 use wire::messages::metadata_response::MetadataResponseBroker;
 use wire::messages::{AnyRequest, MetadataRequest, MetadataResponse};
@@ -51,6 +52,8 @@ pub fn names_topic(api: ApiKey) -> bool {
             | DeleteTopics
             | CreatePartitions
             | DeleteRecords
+            | AlterPartition
+            | WriteTxnMarkers
     )
 }
 
@@ -117,6 +120,11 @@ impl<'a> Request<'a> {
         partitions.any(|it| !it.acknowledgement_batches.is_empty()).then_some(ApiKey::ShareAcknowledge)
     }
 
+    pub fn fetches_metadata_log(&self) -> bool {
+        let Some(AnyRequest::Fetch(fetch)) = &self.body else { return false };
+        fetch.topics.iter().any(|t| t.topic_id == Uuid::METADATA_TOPIC || t.topic == METADATA_TOPIC)
+    }
+
     /// Returns the member id of a request that only the classic group protocol has.
     pub fn classic_member(&self) -> Option<&str> {
         match self.body.as_ref()? {
@@ -157,6 +165,10 @@ impl<'a> Request<'a> {
             }
             AnyRequest::CreatePartitions(r) => r.topics.iter().any(|t| t.name == topic),
             AnyRequest::DeleteRecords(r) => r.topics.iter().any(|t| t.name == topic),
+            AnyRequest::AlterPartition(r) => r.topics.iter().any(|t| is("", t.topic_id)),
+            AnyRequest::WriteTxnMarkers(r) => {
+                r.markers.iter().flat_map(|marker| &marker.topics).any(|t| t.name == topic)
+            }
             _ => false,
         }
     }
@@ -226,7 +238,7 @@ impl FetchSession {
 /// Data from Metadata responses. A client cannot use a topic id before one of them has carried it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Topics {
-    names: SortedMap<Uuid, String>,
+    pub names: SortedMap<Uuid, String>,
     /// The last response to each client, without its topics. Clients may know a broker under different addresses.
     clusters: SortedMap<ProcId, MetadataResponse<'static>>,
     /// The same for the clients to which no response has passed.

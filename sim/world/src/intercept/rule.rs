@@ -27,6 +27,8 @@ pub struct Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Api {
     Kafka(ApiKey),
+    /// A node's Fetch of the metadata log. Between nodes, `Kafka(Fetch)` is only that of a follower.
+    MetadataFetch,
     /// The request to PostgreSQL that commits a write.
     SqlCommit,
     HttpRequest,
@@ -45,6 +47,7 @@ impl Api {
     pub fn name(self) -> &'static str {
         match self {
             Api::Kafka(key) => key.name(),
+            Api::MetadataFetch => "metadata Fetch",
             Api::SqlCommit => "SqlCommit",
             Api::HttpRequest => "HttpRequest",
             Api::TcpWrite => "TcpWrite",
@@ -59,7 +62,11 @@ impl Api {
     }
 
     pub fn kafka(self) -> Option<ApiKey> {
-        if let Api::Kafka(key) = self { Some(key) } else { None }
+        match self {
+            Api::Kafka(key) => Some(key),
+            Api::MetadataFetch => Some(ApiKey::Fetch),
+            _ => None,
+        }
     }
 }
 
@@ -72,8 +79,10 @@ impl fmt::Display for Api {
 /// The process to which a request was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Receiver {
-    /// A node id.
+    /// The id of the node that gets a client's request.
     Broker(i32),
+    /// The node that gets another node's request.
+    Node(ProcId),
     Program(ProcId),
     /// The sender's own host, which takes its [writes](Api::WRITES).
     Host,
@@ -83,13 +92,22 @@ pub enum Receiver {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Filter {
     pub apis: Vec<Api>,
+    /// Whether the senders, which `clients` selects, are nodes. No rule matches the requests of both nodes and clients.
+    pub is_between_nodes: bool,
     pub clients: Option<Vec<ProcId>>,
     /// Node ids.
     pub brokers: Option<Vec<i32>>,
-    /// The processes of programs or brokers. With several clusters, node ids are not unique.
+    /// The processes of programs or nodes. With several clusters, node ids are not unique.
     pub receivers: Option<Vec<ProcId>>,
     pub topic: Option<String>,
     pub group: Option<String>,
+}
+
+impl Filter {
+    /// Returns true if it selects a follower's Fetch by a topic, which only the first request of a session names.
+    pub(crate) fn needs_follower_sessions(&self) -> bool {
+        self.is_between_nodes && self.topic.is_some() && self.apis.contains(&Api::Kafka(ApiKey::Fetch))
+    }
 }
 
 /// The point at which a rule acts.
@@ -145,7 +163,7 @@ pub enum ProcessFault {
 pub enum Victim<P = ProcId> {
     /// The process that sent the request.
     Sender,
-    /// The program or the broker to which it was sent.
+    /// The program or the node to which it was sent.
     Receiver,
     Processes(Vec<P>),
 }
@@ -208,14 +226,15 @@ impl Victim {
 
     pub(super) fn includes_an_end(&self, sender: ProcId, receiver: Receiver) -> bool {
         let Victim::Processes(procs) = self else { return true };
-        procs.iter().any(|proc| *proc == sender || Receiver::Program(*proc) == receiver)
+        procs.iter().any(|proc| {
+            *proc == sender || [Receiver::Program(*proc), Receiver::Node(*proc)].contains(&receiver)
+        })
     }
 }
 
 impl<P: fmt::Display> Action<P> {
     /// Returns the action on requests of `api` as an instruction: `drop the response and close the connection`.
     pub fn describe(&self, api: Api) -> String {
-        let frame = if self.stage() == Stage::Request { "request" } else { "response" };
         let when = match (self.stage(), api) {
             (Stage::Request, Api::Kafka(_)) => "before the broker has applied the request",
             (Stage::Response, Api::Kafka(_)) => "after the broker has applied the request",
@@ -225,6 +244,21 @@ impl<P: fmt::Display> Action<P> {
             (Stage::Response, _) => "between the request and its response",
             (Stage::Answered, _) => "after the response has left",
         };
+        self.describe_at(when)
+    }
+
+    /// Like [`Action::describe`], for a request whose receiver may be a controller.
+    pub fn describe_between_nodes(&self) -> String {
+        let is_before = self.stage() == Stage::Request;
+        self.describe_at(if is_before {
+            "before the request is applied"
+        } else {
+            "after the request is applied"
+        })
+    }
+
+    fn describe_at(&self, when: &str) -> String {
+        let frame = if self.stage() == Stage::Request { "request" } else { "response" };
         match self {
             Action::Drop { close: true, .. } => format!("drop the {frame} and close the connection"),
             Action::Drop { close: false, .. } => format!("drop the {frame} and all that follows it"),
@@ -285,6 +319,10 @@ impl Rules {
 
     pub fn remove(&mut self, has_ended: impl Fn(RuleId) -> bool) {
         self.0.retain(|rule| !has_ended(rule.id));
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Rule> {
+        self.0.iter()
     }
 
     /// Returns the rules that have hits left.

@@ -46,6 +46,7 @@ impl Proxy {
             Output::CloseClient { .. } => "close-client".to_owned(),
             Output::Signal { proc, signal } => format!("{signal:?}-{}", proc.0),
             Output::Hit(_) => "hit".to_owned(),
+            Output::ObstructionEnded(_) => unreachable!("these tests have no connection between nodes"),
             Output::NotInjected { reason, .. } => format!("({reason})"),
         });
         words.collect::<Vec<_>>().join(" ")

@@ -432,6 +432,13 @@ impl Net {
         Some((end, self.proc_at(end), self.conns[end.conn()].port))
     }
 
+    /// Returns the open connections that a process has accepted, each with its own end.
+    pub(crate) fn accepted_by(&self, proc: u32) -> Vec<(ConnId, EndRef)> {
+        let ends =
+            self.by_proc[proc as usize].iter().filter_map(|(id, _)| Some((*id, self.find(proc, *id)?)));
+        ends.filter(|(_, end)| end.is_acceptor()).collect()
+    }
+
     /// Returns the largest frame that the peer of an established connection accepts.
     pub(crate) fn frame_limit(&self, proc: u32, id: ConnId) -> Option<i32> {
         let end = self.find(proc, id)?.peer();

@@ -15,7 +15,7 @@ use super::connection::Connections;
 use super::partition::SMALLEST_BATCH;
 use super::{Chain, Diagnosis, span};
 use crate::outage::MIN_OUTAGE;
-use crate::run::{How, Work};
+use crate::run::{How, NodeTraffic, Work};
 
 /// A consumer that has processed records this recently is between two polls.
 const BETWEEN_POLLS: Nanos = Nanos::from_millis(250);
@@ -335,8 +335,10 @@ impl Diagnosis<'_> {
     /// Explains a consumer that fetches from a follower which lacks the records.
     fn lagging_source(&self, at: &TopicPartition, source: i32) -> Option<Chain> {
         let (leader, follower) = (self.leader_of(at)?, self.node_proc(source)?);
-        let reason = (follower != leader)
-            .then(|| self.unreachable(follower, leader).or_else(|| self.stale_metadata(follower)))?;
+        let reason = (follower != leader).then(|| {
+            self.unreachable_for(follower, leader, NodeTraffic::Replication)
+                .or_else(|| self.stale_metadata(follower))
+        })?;
         let text = format!("it reads {} from the follower {}", self.partition_name(at), self.name(follower));
         Some(
             Chain::new(CauseKind::FollowerRead, text)

@@ -9,7 +9,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
-use crate::run::{Failure, HARMFUL_DELAY, before};
+use crate::run::{Failure, HARMFUL_DELAY, NodeTraffic, before};
 
 impl Diagnosis<'_> {
     /// Explains a failure, right after it has happened.
@@ -58,7 +58,8 @@ impl Diagnosis<'_> {
         let Some(at) = chain.step_time() else { return Some(chain) };
 
         let pairs = self.brokers().chain([proc]).flat_map(|from| self.brokers().map(move |to| (from, to)));
-        let mut faults = pairs.flat_map(|(from, to)| self.history.faults_on_path(from, to, &[]));
+        let mut faults =
+            pairs.flat_map(|(from, to)| self.history.faults_on_traffic(from, to, NodeTraffic::Any));
         let earlier = before(at, CLOSELY)..before(at, HARMFUL_DELAY);
         let has_rival =
             faults.any(|it| earlier.contains(&it.from) && it.overlaps(&(at..=at)) && it.is_harmful());

@@ -6,7 +6,7 @@ use wire::sans_io::{Endpoint, Nanos};
 use world::{LinkSpec, ProcId, SimTime};
 
 use super::{Chain, Diagnosis, span};
-use crate::run::{HARMFUL_DELAY, How, LinkFaultKind};
+use crate::run::{HARMFUL_DELAY, How, LinkFaultKind, NodeTraffic};
 
 /// The time from which a frame that is on its way shows that its link delays it.
 const LONG_TRANSIT: Nanos = Nanos::from_millis(20);
@@ -56,6 +56,18 @@ impl Diagnosis<'_> {
         self.cut(from, to)
             .or_else(|| self.forgotten_connection(from, to))
             .or_else(|| self.unresolved(from, to))
+    }
+
+    /// Explains an intercept for which one node now waits for another.
+    pub(super) fn obstructed(&self, from: ProcId, to: ProcId, traffic: NodeTraffic) -> Option<Chain> {
+        let open = self.history.obstructions(from, to, traffic).filter(|it| it.until.is_none());
+        Some(self.fault(open.max_by_key(|it| it.delay)?))
+    }
+
+    /// Like [`Diagnosis::unreachable`], for one kind of traffic between nodes.
+    pub(super) fn unreachable_for(&self, from: ProcId, to: ProcId, traffic: NodeTraffic) -> Option<Chain> {
+        // A short delay slows the traffic down, but does not stop it.
+        self.unreachable(from, to).or_else(|| self.obstructed(from, to, traffic).filter(Chain::is_grave))
     }
 
     /// Explains why connecting to `endpoint` does not lead to the node `to`.
@@ -139,12 +151,21 @@ impl Diagnosis<'_> {
         Some(self.fault(ended.max_by_key(|it| (it.harm(), it.step, it.until))?))
     }
 
+    /// Explains the gravest intercept between two nodes, in either direction, that has been in effect since `since`.
+    fn obstructed_since(&self, a: ProcId, b: ProcId, since: SimTime) -> Option<Chain> {
+        let sent = |from, to| self.history.obstructions(from, to, NodeTraffic::Any);
+        let faults =
+            sent(a, b).chain(sent(b, a)).filter(|it| it.overlaps(&(since..=self.now)) && it.is_harmful());
+        Some(self.fault(faults.max_by_key(|it| (it.harm(), it.step))?))
+    }
+
     /// Explains the gravest fault since `since` of the process `to`, of its disk, or of the link to it.
     pub(super) fn disturbed_since(&self, from: ProcId, to: ProcId, since: SimTime) -> Option<Chain> {
         let faults = [
             self.interrupted_since(to, since),
             self.link_disturbed_since(from, to, since),
             self.disk_slow_since(to, since),
+            self.obstructed_since(from, to, since),
         ];
         Chain::gravest(faults.into_iter().flatten())
     }

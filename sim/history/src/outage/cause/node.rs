@@ -6,7 +6,7 @@ use wire::ErrorCode;
 use world::{FaultKind, ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
-use crate::run::{Fault, How};
+use crate::run::{Fault, How, NodeTraffic};
 
 impl Diagnosis<'_> {
     /// Explains a process that is down, paused or launching.
@@ -75,7 +75,7 @@ impl Diagnosis<'_> {
                 ),
                 Some(broker) if broker.fenced => {
                     Chain::new(CauseKind::Fenced, format!("{name} is fenced")).about(name).because_of(
-                        self.no_controller_for(proc)
+                        self.no_controller_response(proc, NodeTraffic::Session)
                             .or_else(|| self.refused_by_controller(proc))
                             .or_else(|| self.missed_heartbeats(proc)),
                     )
@@ -98,7 +98,8 @@ impl Diagnosis<'_> {
         if let Some(chain) = self.refused_by_controller(proc) {
             return chain;
         }
-        if let Some(reason) = self.no_controller_for(proc) {
+        let no_session = self.no_controller_response(proc, NodeTraffic::Session);
+        if let Some(reason) = no_session.or_else(|| self.no_controller_for(proc)) {
             let text = format!("{name} cannot finish its start without the controller");
             return Chain::new(CauseKind::AwaitsController, text).about(name).because(reason);
         }

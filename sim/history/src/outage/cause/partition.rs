@@ -10,6 +10,7 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
+use crate::run::NodeTraffic;
 
 /// A follower that was caught up within this time is not the reason for an outage.
 const USUAL_LAG: Nanos = Nanos::from_millis(600);
@@ -243,6 +244,10 @@ impl<'a> Diagnosis<'a> {
         Some(chain.about(&at.topic).setting(setting).because_of(Chain::together(reasons)))
     }
 
+    fn no_isr_change(&self, leader: ProcId) -> Option<Chain> {
+        self.no_controller_response(leader, NodeTraffic::IsrChanges)
+    }
+
     /// Explains why a follower is not in the ISR.
     pub(super) fn not_rejoining(
         &self,
@@ -253,7 +258,7 @@ impl<'a> Diagnosis<'a> {
         let now = self.not_fetching(at, leader, follower).or_else(|| self.not_eligible(follower.id));
         now.or_else(|| {
             let text = format!("{} cannot change the ISR without the controller", self.name(leader));
-            Some(Chain::new(CauseKind::IsrChange, text).because(self.no_controller_for(leader)?))
+            Some(Chain::new(CauseKind::IsrChange, text).because(self.no_isr_change(leader)?))
         })
         .or_else(|| self.catching_up(at, leader, follower))
     }
@@ -284,7 +289,7 @@ impl<'a> Diagnosis<'a> {
         let is_due = timer.is_none_or(|it| it.deadline <= self.now.mono()) || (is_gone && session.is_none());
         let is_same_fault =
             |other: &Chain| reason.as_ref().is_none_or(|it| it.step_order() == other.step_order());
-        if let Some(controller) = self.no_controller_for(leader).filter(|it| is_due || is_same_fault(it)) {
+        if let Some(controller) = self.no_isr_change(leader).filter(|it| is_due || is_same_fault(it)) {
             let state = reason.map_or(String::new(), |reason| format!(", although {}", reason.brief()));
             let text = format!("{waits}, which only the controller can remove from the ISR{state}");
             return Some(Chain::new(CauseKind::IsrChange, text).about(&name).because(controller));
@@ -299,7 +304,7 @@ impl<'a> Diagnosis<'a> {
         // Below the minimum, the high watermark stands still without the follower too.
         let is_in_isr = replica.isr.contains(&follower.id);
         let timer = timer.filter(|_| !is_in_isr || replica.isr.len() > replica.effective_min_isr);
-        let is_futile = !is_in_isr || self.no_controller_for(leader).is_some();
+        let is_futile = !is_in_isr || self.no_isr_change(leader).is_some();
         Some(self.node_timer(chain, timer).futile_if(is_futile).because_of(reason))
     }
 
@@ -335,6 +340,7 @@ impl<'a> Diagnosis<'a> {
         (self.offline_dir(proc).filter(|_| is_offline))
             .or_else(|| replica.is_none_or(|replica| replica.leader_epoch != epoch).then(stale).flatten())
             .or_else(|| is_silent.then(|| self.unreachable(proc, leader).or_else(address)).flatten())
+            .or_else(|| self.obstructed(proc, leader, NodeTraffic::Replication))
             .or_else(|| {
                 (self.past(proc).fetch_denied_at >= Some(self.ago(RECENT))).then(|| self.denied(proc))
             })

@@ -6,6 +6,7 @@ use reports::CauseKind;
 use world::{ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
+use crate::run::NodeTraffic;
 
 impl Diagnosis<'_> {
     pub(super) fn controllers(&self) -> impl Iterator<Item = ProcId> + Clone {
@@ -59,7 +60,7 @@ impl Diagnosis<'_> {
         let missing_for = |center: ProcId| -> Vec<Chain> {
             let each = voters.iter().zip(&absent);
             each.filter_map(|((voter, _), absent)| {
-                absent.clone().or_else(|| self.unreachable(*voter, center))
+                absent.clone().or_else(|| self.unreachable_for(*voter, center, NodeTraffic::Quorum))
             })
             .collect()
         };
@@ -91,8 +92,13 @@ impl Diagnosis<'_> {
             .because_of(reason)
     }
 
-    /// Explains why a broker gets no metadata, and its heartbeats and ISR changes get no response.
+    /// Explains why a broker gets no metadata.
     pub(super) fn no_controller_for(&self, broker: ProcId) -> Option<Chain> {
+        self.no_controller_response(broker, NodeTraffic::Quorum)
+    }
+
+    /// Explains why some traffic of a broker gets no response from the active controller.
+    pub(super) fn no_controller_response(&self, broker: ProcId, traffic: NodeTraffic) -> Option<Chain> {
         if let Some(quorum) = self.no_quorum() {
             // A quorum would not help a broker that an earlier fault has cut off from all other controllers.
             let others = self.controllers().filter(|it| *it != broker);
@@ -102,7 +108,7 @@ impl Diagnosis<'_> {
         }
 
         let leader = self.quorum_leader()?;
-        self.unreachable(broker, leader).or_else(|| self.foreign_metadata(broker, leader))
+        self.unreachable_for(broker, leader, traffic).or_else(|| self.foreign_metadata(broker, leader))
     }
 
     /// Explains a broker whose metadata log does not belong to that of the controller.

@@ -12,6 +12,7 @@ use world::{ProcId, SimTime};
 
 use super::connection::Connections;
 use super::{Chain, Diagnosis, RECENT};
+use crate::run::NodeTraffic;
 
 /// The default of `transaction.timeout.ms`, and the interval in which the coordinator looks for such transactions.
 const MIRROR_TRANSACTION_TIMEOUT: Nanos = Nanos::from_secs(70);
@@ -50,7 +51,11 @@ impl<'a> Diagnosis<'a> {
                 |it| self.former_leader(&at, self.node_behind(client.proc, it)?, "transaction coordinator");
             Chain::gravest(asked.clone().filter_map(|connection| self.waiting_on(client, connection)))
                 .or_else(|| asked.clone().find_map(former))
-                .or_else(|| brokers.find_map(|(broker, _)| self.unreachable(broker, coordinator)))
+                .or_else(|| {
+                    brokers.find_map(|(broker, _)| {
+                        self.unreachable_for(broker, coordinator, NodeTraffic::Verification)
+                    })
+                })
                 .or_else(|| self.unverified(client, id))
                 .or_else(|| self.behind_offset_commit(client))
                 .or_else(|| self.coordinator_moved(client, &at))
@@ -90,7 +95,8 @@ impl<'a> Diagnosis<'a> {
         let coordinator = self.transaction_coordinator(id)?;
         let partitions = self.world.node(coordinator)?.transactions()?.partitions_of(id);
         let reason = partitions.iter().find_map(|at| {
-            self.not_committing(at).or_else(|| self.unreachable(coordinator, self.leader_of(at)?))
+            self.not_committing(at)
+                .or_else(|| self.unreachable_for(coordinator, self.leader_of(at)?, NodeTraffic::Markers))
         });
         // The request may have gone to a former leader, and waits for its timeout.
         let past = || {

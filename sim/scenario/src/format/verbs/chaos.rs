@@ -35,7 +35,7 @@ const CHAOS_SCHEMA: Schema = Schema::Object(&Object {
                 fields: &CHAOS_KINDS,
             }),
             "The kinds of faults to draw from. Default: the weight 1 for every kind except `bit_flip`, \
-             `lost_sync`, `unclean_election` and those that begin with `request_`.",
+             `lost_sync`, `unclean_election` and those that begin with `request_` or `node_request_`.",
         ),
         opt(
             "keep",
@@ -113,6 +113,8 @@ pub enum ChaosKind {
     RequestError,
     RequestDelay,
     RequestKill,
+    NodeRequestDrop,
+    NodeRequestDelay,
 }
 
 impl ChaosKind {
@@ -159,6 +161,8 @@ impl ChaosKind {
             RequestError => "Responds to requests of a client with a transient error.",
             RequestDelay => "Delays requests of a client, or their responses.",
             RequestKill => "Kills a client just before or after a request is applied, and starts it again.",
+            NodeRequestDrop => "Loses requests from one node to others, or their responses.",
+            NodeRequestDelay => "Delays requests from one node to others, or their responses.",
         }
     }
 
@@ -166,10 +170,11 @@ impl ChaosKind {
     /// it, and it needs no proxy in front of the brokers.
     pub fn is_default(self) -> bool {
         !matches!(self, ChaosKind::BitFlip | ChaosKind::LostSync | ChaosKind::UncleanElection)
+            && !matches!(self, ChaosKind::NodeRequestDrop | ChaosKind::NodeRequestDelay)
             && !self.is_intercept()
     }
 
-    /// Returns true if the kind acts on single requests.
+    /// Returns true if the kind acts on single requests of clients.
     pub fn is_intercept(self) -> bool {
         use ChaosKind::*;
         matches!(self, RequestDrop | RequestError | RequestDelay | RequestKill)

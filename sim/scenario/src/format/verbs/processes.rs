@@ -90,7 +90,8 @@ pub(super) static START: VerbSpec = VerbSpec {
     key: opt(
         "start",
         TARGETS,
-        "Starts nodes or clients that are down. `\"brokers\"` starts every broker that is down.",
+        "Starts nodes or clients that are down. `\"brokers\"` starts every broker that is down, and \
+         `\"controllers\"` every such controller.",
     ),
     extra_keys: &["cluster", "topics", "config", "unset", "address", "kafka"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),

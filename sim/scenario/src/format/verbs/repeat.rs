@@ -60,7 +60,8 @@ fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<R
     }
     if let Some(name) = &name {
         names.check_not_a_cluster(name, tree.required("as")?)?;
-        names.aliases.insert(name.clone());
+        let is_of_nodes = each.iter().all(|target| names.selects_nodes(target));
+        names.define_alias(name, is_of_nodes);
     }
     Ok(Repeat {
         times: times.unwrap_or(1),

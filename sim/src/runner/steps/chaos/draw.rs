@@ -117,6 +117,9 @@ impl Draw<'_> {
             | ChaosKind::RequestError
             | ChaosKind::RequestDelay
             | ChaosKind::RequestKill => requests::candidates(self, &mut rng, duration),
+            ChaosKind::NodeRequestDrop | ChaosKind::NodeRequestDelay => {
+                requests::between_nodes(self, &mut rng, duration)
+            }
         }
     }
 
@@ -300,7 +303,7 @@ impl Draw<'_> {
     }
 
     /// Returns the pairs of nodes with one in `a` and one in `b`. Clients are ignored.
-    fn separated_pairs(&self, a: &[String], b: &[String]) -> SortedSet<keep::Pair> {
+    pub fn separated_pairs(&self, a: &[String], b: &[String]) -> SortedSet<keep::Pair> {
         self.routes(a, b).iter().map(|(x, y)| pair(*x, *y)).collect()
     }
 

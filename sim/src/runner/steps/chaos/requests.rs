@@ -1,13 +1,16 @@
-//! Generates the faults on single requests: one optional `intercept` for one client process, and its `release`.
+//! Generates the faults on single requests: one optional `intercept` for one client process or node, and its `release`.
 
-use scenario::{ChaosKind, ClientKind};
+use broker_core::raft::METADATA_TOPIC;
+use scenario::{ChaosKind, ClientKind, NodeDef};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 use world::Between;
+use world::intercept::{Api, NodeRole};
 use world::rng::SimRng;
 
 use super::draw::{Candidate, Draw, Recovery};
+use super::keep::FaultImpact;
 use super::keys;
 
 /// The APIs that a fault aims at. Those of one entry belong to one phase of a client, or replace each other.
@@ -29,6 +32,20 @@ const TRANSACTIONS: &[Apis] = &[
     &[ApiKey::TxnOffsetCommit],
     &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn],
 ];
+
+/// The requests of one entry go between the same roles. Replication is listed twice, so that it is drawn more often.
+const BETWEEN_NODES: &[&[Api]] = &[
+    &[Api::Kafka(ApiKey::Fetch)],
+    &[Api::Kafka(ApiKey::Fetch), Api::Kafka(ApiKey::OffsetForLeaderEpoch)],
+    &[Api::Kafka(ApiKey::AlterPartition)],
+    &[Api::Kafka(ApiKey::BrokerHeartbeat), Api::Kafka(ApiKey::BrokerRegistration)],
+    &[Api::MetadataFetch],
+    &[Api::Kafka(ApiKey::Vote), Api::Kafka(ApiKey::BeginQuorumEpoch), Api::Kafka(ApiKey::EndQuorumEpoch)],
+    &[Api::Kafka(ApiKey::WriteTxnMarkers), Api::Kafka(ApiKey::AddPartitionsToTxn)],
+];
+
+/// The time that a node may back off after a lost request, by which the fault outlasts its `release`.
+const NODE_BACKOFF: Nanos = Nanos::from_secs(3);
 
 fn apis_of(kind: &ClientKind) -> Vec<Apis> {
     match kind {
@@ -76,15 +93,21 @@ struct Numbers {
     delay: Nanos,
 }
 
+impl Numbers {
+    fn draw(rng: &mut SimRng) -> Numbers {
+        let longest = [100, 2_000, 40_000][rng.below(3) as usize];
+        Numbers {
+            apis: rng.below(1 << 30) as usize,
+            variant: rng.below(1 << 30) as usize,
+            skip: rng.below(3),
+            times: 1 + rng.below(4),
+            delay: rng.between(Between { low: Nanos::from_millis(10), high: Nanos::from_millis(longest) }),
+        }
+    }
+}
+
 pub(super) fn candidates(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
-    let longest = [100, 2_000, 40_000][rng.below(3) as usize];
-    let numbers = Numbers {
-        apis: rng.below(1 << 30) as usize,
-        variant: rng.below(1 << 30) as usize,
-        skip: rng.below(3),
-        times: 1 + rng.below(4),
-        delay: rng.between(Between { low: Nanos::from_millis(10), high: Nanos::from_millis(longest) }),
-    };
+    let numbers = Numbers::draw(rng);
     let name = format!("chaos-{}-{}", draw.runner.chaos_count, draw.slot.number);
     let clients = &draw.runner.scenario.clients;
     let processes: Vec<String> = clients.iter().flat_map(|client| client.processes()).collect();
@@ -111,16 +134,62 @@ pub(super) fn candidates(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) -> 
     running.filter_map(candidate).collect()
 }
 
-fn intercept(kind: ChaosKind, apis: Apis, numbers: &Numbers) -> Value {
+/// Returns a candidate for each sender. For `keep`, it counts as a slow link to all possible receivers.
+pub(super) fn between_nodes(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
+    // Most requests between nodes are rare, so the first one must not pass.
+    let numbers = Numbers { skip: 0, ..Numbers::draw(rng) };
+    let apis = BETWEEN_NODES[numbers.apis % BETWEEN_NODES.len()];
+    let api_keys: Vec<ApiKey> = apis.iter().filter_map(|api| api.kafka()).collect();
+    let (sender_role, receiver_role) = apis[0].node_roles().expect("nodes send these requests");
+    let name = format!("chaos-{}-{}", draw.runner.chaos_count, draw.slot.number);
+
+    let candidate = |sender: String| {
+        let mut intercept = intercept(draw.slot.kind, &api_keys, &numbers);
+        intercept["from"] = json!(sender);
+        intercept["optional"] = json!(true);
+        if apis[0] == Api::MetadataFetch {
+            intercept["topic"] = json!(METADATA_TOPIC);
+        }
+
+        let mut receivers = nodes_with(draw, receiver_role);
+        receivers.retain(|receiver| *receiver != sender);
+        let senders = [sender];
+        (!receivers.is_empty()).then(|| Candidate {
+            inject: vec![json!({ "intercept": intercept, "as": name })],
+            keys: keys::links(&senders, &receivers),
+            recovery: Recovery { steps: vec![json!({ "release": name })], ..Recovery::default() },
+            impact: FaultImpact {
+                separated: draw.separated_pairs(&senders, &receivers),
+                duration: duration.0 + NODE_BACKOFF.0,
+                ..FaultImpact::default()
+            },
+            duration,
+            ..Candidate::default()
+        })
+    };
+    let senders = draw.plan.order(draw.slot, &nodes_with(draw, sender_role));
+    senders.into_iter().filter(|name| draw.is_running(name)).filter_map(candidate).collect()
+}
+
+fn nodes_with(draw: &Draw<'_>, role: NodeRole) -> Vec<String> {
+    let has_role = |node: &&NodeDef| match role {
+        NodeRole::Broker => node.broker,
+        NodeRole::Controller => node.controller,
+        NodeRole::Any => true,
+    };
+    draw.runner.scenario.cluster.nodes.iter().filter(has_role).map(|node| node.name.clone()).collect()
+}
+
+fn intercept(kind: ChaosKind, apis: &[ApiKey], numbers: &Numbers) -> Value {
     let Numbers { variant, skip, times, delay, .. } = *numbers;
     let names: Vec<&str> = apis.iter().map(|api| api.name()).collect();
     let is_late = variant % 2 == 1;
     match kind {
-        ChaosKind::RequestDrop => {
+        ChaosKind::RequestDrop | ChaosKind::NodeRequestDrop => {
             let action = if is_late { "drop_response" } else { "drop_request" };
             json!({ "api": names, "skip": skip, "times": times, "do": action, "close": variant / 2 % 4 > 0 })
         }
-        ChaosKind::RequestDelay => {
+        ChaosKind::RequestDelay | ChaosKind::NodeRequestDelay => {
             let action = if is_late { "delay_response" } else { "delay" };
             json!({ "api": names, "skip": skip, "times": times, "do": { action: format!("{}ms", delay.as_millis()) } })
         }

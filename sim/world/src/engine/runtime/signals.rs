@@ -8,8 +8,8 @@ use super::Simulation;
 use crate::intercept::{Control, Signal};
 
 impl Simulation {
-    /// Changes the rules of intercepts. Returns false if the world does not have them
-    /// [enabled](crate::engine::World::enable_intercepts).
+    /// Changes the rules of intercepts. Returns false if a rule needs a preparation that the world has not had, such as
+    /// [`enable_intercepts`](crate::engine::World::enable_intercepts).
     pub fn control_intercepts(&mut self, control: Control) -> bool {
         let is_enabled = self.world_mut().control_intercepts(control);
         self.reap();

@@ -52,7 +52,7 @@ impl Relay {
             Output::CloseClient { .. } => Some("close".to_owned()),
             Output::Signal { proc, signal } => Some(format!("{signal:?}-{}", proc.0)),
             Output::Hit(_) => Some("hit".to_owned()),
-            Output::CloseBroker { .. } | Output::NotInjected { .. } => None,
+            Output::CloseBroker { .. } | Output::NotInjected { .. } | Output::ObstructionEnded(_) => None,
         });
         words.collect::<Vec<_>>().join(" ")
     }

@@ -1,5 +1,7 @@
 //! Syntax of the verbs `intercept` and `release`.
 
+mod nodes;
+
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 use world::intercept::{self, Action, Api, ProcessFault, Stage, Victim};
@@ -18,7 +20,8 @@ pub(super) static INTERCEPT: VerbSpec = VerbSpec {
     key: opt(
         "intercept",
         INTERCEPT_SCHEMA,
-        "Drops, delays or fails single requests of clients. [Intercepts](intercepts.md) explains the rules.",
+        "Drops, delays or fails single requests of clients or nodes. [Intercepts](intercepts.md) explains \
+         the rules.",
     ),
     extra_keys: &[],
     parse: |verb, names| Ok(Verb::Intercept(Box::new(intercept(verb, names)?))),
@@ -40,9 +43,11 @@ pub(super) static RELEASE: VerbSpec = VerbSpec {
 pub struct Intercept {
     /// At least one. All are Kafka's, or all are between programs, or there is one kind of write.
     pub apis: Vec<Api>,
-    /// Clients and instances; all if empty.
+    /// Whether the senders are nodes, and not clients.
+    pub is_between_nodes: bool,
+    /// Clients and instances, or nodes; all if empty.
     pub from: Vec<Target>,
-    /// Brokers or programs; all if empty.
+    /// Nodes or programs; all if empty.
     pub to: Vec<Target>,
     pub topic: Option<String>,
     pub group: Option<String>,
@@ -75,8 +80,13 @@ const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
           its step.",
     fields: &[
         req("api", NAMES, "The kinds of requests to act on, such as `\"Produce\"`.").with_values(&[APIS]),
-        opt("from", NAMES, "The clients or instances that send the request. Default: all clients."),
-        opt("to", TARGETS, "The brokers or programs that receive the request. Default: all of them."),
+        opt(
+            "from",
+            TARGETS,
+            "The clients, instances or nodes that send the request. Default: all clients, or all nodes if \
+             only nodes send such a request.",
+        ),
+        opt("to", TARGETS, "The nodes or programs that receive the request. Default: all of them."),
         opt("topic", Schema::Text, "Only requests about this topic match. Default: any topic."),
         opt("group", Schema::Text, "Only requests about this group match. Default: any group."),
         opt(
@@ -146,8 +156,9 @@ const ACTION_OBJECT: Object = Object {
         opt(
             "kill",
             NAMES,
-            "Kills the clients with these names. `\"sender\"` means the client that sent the request, and \
-             `\"receiver\"` means the broker or program that receives the request.",
+            "Kills the clients with these names. `\"sender\"` means the process that sent the request, and \
+             `\"receiver\"` means the node or program that receives it. An intercept between nodes can \
+             also name nodes.",
         ),
         opt("stop", NAMES, "Like `kill`, but stops the processes cleanly."),
         opt("pause", NAMES, "Like `kill`, but freezes the processes. This action needs `for`."),
@@ -192,10 +203,14 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     if let Some(topic) = tree.field("topic") {
         names.check_topic(read::text(topic)?, &topic.span)?;
     }
-    if names.clients.is_empty() && names.outside_clients.is_none() {
-        return Err(tree
-            .error_at_start("the scenario has no client to intercept")
-            .help("an intercept acts on the requests of \"clients\", not on those of commands or nodes"));
+
+    let is_between_nodes = nodes::are_senders(tree, &apis, names);
+    if is_between_nodes {
+        nodes::check_action(tree.required("do")?)?;
+    } else if names.clients.is_empty() && names.outside_clients.is_none() {
+        return Err(tree.error_at_start("the scenario has no client to intercept").help(
+            "add \"clients\", or name a node in \"from\"; the requests of commands are not intercepted",
+        ));
     }
     let times = match tree.field("times") {
         Some(always) if always.text().is_some() => None,
@@ -204,10 +219,17 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     let (from, to) = if apis[0].kafka().is_none() {
         let programs = |tree: &Tree| programs(tree, apis[0], names);
         (tree.optional("from", programs)?, tree.optional("to", programs)?)
+    } else if is_between_nodes {
+        (
+            tree.optional("from", |from| nodes::ends(from, names))?,
+            tree.optional("to", |to| nodes::ends(to, names))?,
+        )
     } else {
         (tree.optional("from", |from| clients(from, names))?, tree.optional("to", |to| brokers(to, names))?)
     };
-    let intercept = Intercept {
+
+    let mut intercept = Intercept {
+        is_between_nodes,
         from: from.unwrap_or_default(),
         to: to.unwrap_or_default(),
         topic: tree.optional("topic", read::string)?,
@@ -218,6 +240,10 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         action: action(tree, &apis, names)?,
         apis,
     };
+    if is_between_nodes {
+        nodes::select_metadata_log(&mut intercept, tree, names)?;
+        nodes::check_route(&intercept, tree, names)?;
+    }
     check_possible(&intercept, tree.required("do")?)?;
     Ok(intercept)
 }
@@ -277,7 +303,7 @@ fn apis(tree: &Tree) -> Result<Vec<Api>, Diagnostic> {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => format!("APIs: {}", known_apis().map(Api::name).collect::<Vec<_>>().join(", ")),
             };
-            item.error(format!("\"{name}\" is not an API that a broker serves")).help(help)
+            item.error(format!("\"{name}\" is not an API that a node serves")).help(help)
         })
     };
     let apis: Vec<Api> = non_empty(tree)?.iter().map(api).collect::<Result<_, _>>()?;
@@ -301,7 +327,7 @@ fn check_condition(tree: &Tree, key: &str, apis: &[Api], has: fn(ApiKey) -> bool
         return Ok(());
     };
     let possible: Vec<&str> =
-        intercept::client_apis().iter().filter(|api| has(**api)).map(|api| api.name()).collect();
+        known_apis().filter(|api| api.kafka().is_some_and(has)).map(Api::name).collect();
     Err(value
         .error(format!("{api} requests cannot be selected by {key}"))
         .help(format!("remove \"{key}\", or use one of {}", possible.join(", "))))
@@ -317,8 +343,11 @@ fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
             return Ok(Target::Name(name));
         }
         let known: Vec<&str> = names.clients.iter().map(String::as_str).collect();
+        let node =
+            nearest(&name, names.nodes.iter().map(String::as_str)).filter(|_| !names.is_of_nodes(&name));
+        let help = node.map(|node| format!("did you mean the node \"{node}\"?"));
         let diagnostic = item.error(format!("there is no client \"{name}\""));
-        Err(Diagnostic { help: suggestion(&name, &known), ..diagnostic })
+        Err(Diagnostic { help: help.or_else(|| suggestion(&name, &known)), ..diagnostic })
     };
     non_empty(tree)?.iter().map(client).collect()
 }
@@ -345,7 +374,7 @@ fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic
     match all.iter().find(is_controller) {
         Some(node) => Err(tree
             .error(format!("{node} is not a broker"))
-            .help("clients send their requests to brokers only")),
+            .help("clients send their requests to brokers only; for those of a node, name it in \"from\"")),
         None => Ok(all),
     }
 }
@@ -358,14 +387,19 @@ fn action(intercept: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<Ta
         Some("drop_response") => return Ok(drop(Stage::Response)),
         Some("hold") => Action::Hold(Stage::Request),
         Some(_) => Action::Hold(Stage::Response),
-        None => action_object(tree, apis, names)?,
+        None => action_object(tree, apis, nodes::are_senders(intercept, apis, names), names)?,
     };
     close.map_or(Ok(action), |close| {
         Err(close.error("\"close\" goes only with drop_request and drop_response"))
     })
 }
 
-fn action_object(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
+fn action_object(
+    tree: &Tree,
+    apis: &[Api],
+    is_between_nodes: bool,
+    names: &Names<'_>,
+) -> Result<Action<Target>, Diagnostic> {
     let Some(entry) = tree.entries().iter().find(|entry| ACTION_KEYS.contains(&entry.key.as_str())) else {
         return Err(tree
             .error("this action does nothing")
@@ -391,7 +425,11 @@ fn action_object(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<
         "stop" => ProcessFault::Stop,
         _ => ProcessFault::Pause(span(tree.required("for")?)?),
     };
-    Ok(Action::Process { stage: stage(tree, apis)?, fault, victim: victim(value, apis, names)? })
+    Ok(Action::Process {
+        stage: stage(tree, apis)?,
+        fault,
+        victim: victim(value, apis, is_between_nodes, names)?,
+    })
 }
 
 fn stage(action: &Tree, apis: &[Api]) -> Result<Stage, Diagnostic> {
@@ -406,7 +444,12 @@ fn stage(action: &Tree, apis: &[Api]) -> Result<Stage, Diagnostic> {
     }
 }
 
-fn victim(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Victim<Target>, Diagnostic> {
+fn victim(
+    tree: &Tree,
+    apis: &[Api],
+    is_between_nodes: bool,
+    names: &Names<'_>,
+) -> Result<Victim<Target>, Diagnostic> {
     if apis[0].is_write() {
         return Ok(Victim::Sender);
     }
@@ -416,7 +459,16 @@ fn victim(tree: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Victim<Target>
         Some("receiver") if are_between_programs(apis) || !names.aliases.contains("receiver") => {
             Ok(Victim::Receiver)
         }
-        _ => clients(tree, names).map(Victim::Processes),
+        _ => {
+            let mut victims = Vec::new();
+            for item in non_empty(tree)? {
+                match item.text().filter(|name| is_between_nodes && names.is_of_nodes(name)) {
+                    Some(node) => victims.push(Target::Name(node.to_owned())),
+                    None => victims.extend(clients(item, names)?),
+                }
+            }
+            Ok(Victim::Processes(victims))
+        }
     }
 }
 
