@@ -18,6 +18,7 @@ mod invariant;
 pub mod json;
 pub mod junit;
 pub mod ledger;
+pub mod logged_errors;
 mod mirror;
 pub mod outage;
 pub mod plain;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::RunReport;
 use crate::ledger::{Reader, Removal};
+use crate::logged_errors::LoggedErrors;
 use crate::plain::thousands;
 use crate::withheld::WithheldFaults;
 
@@ -25,6 +26,8 @@ pub struct Scope {
     pub later_kafka_versions: Vec<String>,
     /// The file names of the jars that were added to each release.
     pub kafka_jars: Vec<String>,
+    /// The errors in the logs of Apache Kafka's nodes, the earliest first.
+    pub kafka_errors: Vec<LoggedErrors>,
     /// The built-in checkers that ran, and had something to check.
     pub checkers: Vec<&'static str>,
     /// The checkers that cannot judge such nodes.
@@ -138,6 +141,9 @@ pub struct Counts {
     /// The expectations that did not hold, and that a what-if has set aside.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub set_aside: u64,
+    /// The errors in the logs of Apache Kafka's nodes.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub kafka_errors: u64,
     /// The totals of the programs with a `delivery`, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub results: Option<ResultCounts>,
@@ -187,6 +193,7 @@ impl Counts {
             (&mut self.not_mirrored, other.not_mirrored),
             (&mut self.idle_clients, other.idle_clients),
             (&mut self.set_aside, other.set_aside),
+            (&mut self.kafka_errors, other.kafka_errors),
             (&mut self.faults, other.faults),
             (&mut self.applied_faults, other.applied_faults),
         ] {
@@ -218,6 +225,9 @@ impl Counts {
             0 => "no faults".to_owned(),
             all => format!("{} of {} faults applied", thousands(self.applied_faults), thousands(all)),
         });
+        if self.kafka_errors > 0 {
+            parts.push(format!("Kafka logged {}", crate::plain::counted(self.kafka_errors, "error")));
+        }
         if self.set_aside > 0 {
             parts.push(format!("{} set aside", crate::plain::counted(self.set_aside, "unmet expectation")));
         }
@@ -266,6 +276,7 @@ impl RunReport {
             applied_faults: self.scope.applied_faults,
             differences: self.scope.differences.len() as u64,
             set_aside: self.unsettled.set_aside.len() as u64,
+            kafka_errors: self.scope.kafka_errors.iter().map(|errors| errors.count).sum(),
             results: self.result_counts(),
         }
     }

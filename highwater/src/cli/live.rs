@@ -17,7 +17,7 @@ pub struct LiveArgs {
     /// Run on real nodes on this machine, in real time
     #[arg(
         long,
-        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy", "check_determinism", "kafka", "kafka_jar", "later_kafka_home", "kafka_logs", "stacks_at"]
+        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy", "check_determinism", "kafka", "kafka_jar", "later_kafka_home", "kafka_logs", "kafka_log_level", "stacks_at"]
     )]
     pub live: bool,
 }

@@ -57,6 +57,9 @@ pub struct RecordedKafka {
     /// The fingerprints of the other releases that steps name, by version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub later: BTreeMap<String, String>,
+    /// `--kafka-log-level`, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_level: Option<String>,
 }
 
 impl RecordedKafka {
@@ -67,6 +70,7 @@ impl RecordedKafka {
             version: first.version().to_owned(),
             fingerprint: first.fingerprint().to_owned(),
             jars: first.added_jars().to_vec(),
+            log_level: first.log_level().map(str::to_owned),
             later: later.map(|it| (it.version().to_owned(), it.fingerprint().to_owned())).collect(),
         })
     }
@@ -193,6 +197,7 @@ mod tests {
                 version: "4.3.1".into(),
                 fingerprint: "0a".into(),
                 jars: vec!["a.jar".into()],
+                log_level: Some("debug".into()),
                 later: [("3.9.1".into(), "0b".into())].into(),
             }),
             trail: DigestTrail { checkpoints: vec![checkpoint], end: "b3ff".into() },

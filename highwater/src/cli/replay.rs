@@ -168,5 +168,7 @@ fn describe_build(build: &str, kafka: Option<&RecordedKafka>) -> String {
     let Some(kafka) = kafka else { return build.to_owned() };
     let releases = [(&kafka.version, &kafka.fingerprint)].into_iter().chain(&kafka.later);
     let releases = releases.map(|(version, fingerprint)| format!("{version} (jars and JDK {fingerprint})"));
-    format!("{build} with Apache Kafka {}", Vec::from_iter(releases).join(" and "))
+    let level =
+        kafka.log_level.as_ref().map(|level| format!(" at the log level {level}")).unwrap_or_default();
+    format!("{build} with Apache Kafka {}{level}", Vec::from_iter(releases).join(" and "))
 }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::VerbKind;
 use crate::ledger::{self, LedgerReport};
+use crate::logged_errors::LoggedErrors;
 use crate::scope::Scope;
 use crate::withheld::WithheldFaults;
 
@@ -128,6 +129,8 @@ pub(super) struct Kafka<'a> {
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     jars: &'a [String],
     skipped_checkers: &'a [&'static str],
+    #[serde(skip_serializing_if = "<[LoggedErrors]>::is_empty")]
+    errors: &'a [LoggedErrors],
 }
 
 pub(super) fn kafka(scope: &Scope) -> Option<Kafka<'_>> {
@@ -136,6 +139,7 @@ pub(super) fn kafka(scope: &Scope) -> Option<Kafka<'_>> {
         later_versions: &scope.later_kafka_versions,
         jars: &scope.kafka_jars,
         skipped_checkers: &scope.skipped_checkers,
+        errors: &scope.kafka_errors,
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::ledger::{Reader, Unread, UnreadReason};
+use crate::logged_errors::LoggedErrors;
 use crate::plain::thousands;
 use crate::scope::{IdleClient, Unapplied, UnappliedFault};
 use crate::{MirrorReport, RunReport, condense};
@@ -15,7 +16,7 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         let subject = if count == 1 { "message was" } else { "messages were" };
         format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
     });
-    let mut kinds: [Vec<String>; 9] = [
+    let mut kinds: [Vec<String>; 10] = [
         set_aside(&report.unsettled.set_aside).into_iter().collect(),
         unchecked.collect(),
         report.ledger.unread.iter().map(unread).collect(),
@@ -23,6 +24,7 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         report.scope.idle.iter().map(idle).collect(),
         faults(&report.scope.unapplied_faults),
         report.scope.withheld_faults.lines().iter().map(|line| format!("{line}.")).collect(),
+        report.scope.kafka_errors.iter().map(LoggedErrors::sentence).collect(),
         skipped(&report.scope.skipped_checkers).into_iter().collect(),
         report.scope.differences.iter().map(|difference| format!("{difference}.")).collect(),
     ];

@@ -21,6 +21,8 @@ pub enum Subject {
     Partition(String, i32),
     Quorum,
     Node(i32),
+    /// A node that is not a broker.
+    Controller(i32),
     /// A user's program, by the name of its client.
     Program(String),
     /// One of the scenario's own invariants, by its name.
@@ -32,7 +34,11 @@ impl Subject {
     pub fn topic(&self) -> Option<&str> {
         match self {
             Subject::Partition(topic, _) => Some(topic),
-            Subject::Quorum | Subject::Node(_) | Subject::Program(_) | Subject::Invariant(_) => None,
+            Subject::Quorum
+            | Subject::Node(_)
+            | Subject::Controller(_)
+            | Subject::Program(_)
+            | Subject::Invariant(_) => None,
         }
     }
 }
@@ -43,6 +49,7 @@ impl std::fmt::Display for Subject {
             Subject::Partition(topic, partition) => write!(f, "{topic}-{partition}"),
             Subject::Quorum => f.write_str("the metadata quorum"),
             Subject::Node(id) => write!(f, "broker-{id}"),
+            Subject::Controller(id) => write!(f, "controller-{id}"),
             Subject::Program(name) | Subject::Invariant(name) => f.write_str(name),
         }
     }

@@ -83,6 +83,16 @@ checkers! {
     FlushedBeforeCounted = "FlushedBeforeCounted",
     /// Committed metadata must not be lost.
     CommittedMetadataNeverLost = "CommittedMetadataNeverLost",
+    /// A broker that can reach the controllers must keep fetching the metadata.
+    BrokerFollowsMetadata = "BrokerFollowsMetadata",
+    /// After each start, a controller must register with the active controller.
+    ControllerRegisters = "ControllerRegisters",
+    /// A broker must delete the segments that are beyond `retention.ms` or `retention.bytes`.
+    RetentionProceeds = "RetentionProceeds",
+    /// A broker must not take a log directory offline, unless a fault of that broker explains it.
+    LogDirStaysOnline = "LogDirStaysOnline",
+    /// A node of Apache Kafka must not have an uncaught exception, unless a fault of that node explains it.
+    NoUncaughtException = "NoUncaughtException",
     /// Between two rebalances of a group, a partition must be assigned to at most one member.
     SingleOwnerPerGeneration = "SingleOwnerPerGeneration",
     /// A group's committed offsets must not decrease.
@@ -180,6 +190,10 @@ impl Checker {
             | PreVoteBeforeVote
             | MetadataLogMatching
             | FlushedBeforeCounted
+            | BrokerFollowsMetadata
+            | ControllerRegisters
+            | LogDirStaysOnline
+            | NoUncaughtException
             | CommittedMetadataNeverLost => Concern::Nodes,
             MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
             | DifferentState | WrongResult | WrongRoute | Crash => Concern::Program,
@@ -187,6 +201,15 @@ impl Checker {
             _ => Concern::Partition,
         }
     }
+
+    /// The checkers of the nodes' health, which run after the last expectation.
+    pub const OF_NODE_HEALTH: [Checker; 5] = [
+        Checker::BrokerFollowsMetadata,
+        Checker::ControllerRegisters,
+        Checker::RetentionProceeds,
+        Checker::LogDirStaysOnline,
+        Checker::NoUncaughtException,
+    ];
 
     /// The checkers that need more than a node's frames and files show, and so cannot judge Apache Kafka's nodes.
     pub const NEED_INNER_STATE: [Checker; 9] = [

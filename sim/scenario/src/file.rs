@@ -304,7 +304,9 @@ impl ScenarioFile {
     pub fn fingerprint(&self, overrides: &[String]) -> String {
         let mut json = serde_json::json!([self.root.to_json(), overrides]).to_string();
         let releases = self.observed_nodes.iter().flat_map(world::ObservedNodes::distributions);
-        json.extend(releases.map(|release| release.fingerprint()));
+        json.extend(
+            releases.flat_map(|release| [release.fingerprint(), release.log_level().unwrap_or_default()]),
+        );
         format!("{:016x}", xxh3_64(json.as_bytes()))
     }
 

@@ -31,6 +31,7 @@ mod missing_feature;
 pub mod missing_file;
 pub mod narrator;
 mod node_events;
+pub(crate) mod node_lives;
 mod outages;
 mod polled;
 pub mod program_health;
@@ -56,7 +57,7 @@ use std::sync::Arc;
 use checkers::history::PartitionIndex;
 use checkers::suite::{Checkers, ClientInfo};
 use checkers::transactions::OpenTransactions;
-use checkers::{Checker, Detail, Observation, Subject};
+use checkers::{Checker, Detail, Observation, Subject, Violation};
 use history::ClusterState;
 use history::film::{Film, Recorder};
 use history::outage::Outages;
@@ -185,6 +186,7 @@ pub struct Observer {
     pub(crate) mirrors: Option<Box<mirrors::Mirrors>>,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
+    pub(crate) node_lives: node_lives::NodeLives,
     pub(crate) changes: input_changes::InputChanges,
     /// The events after which a partition or a transaction may not recover by itself.
     pub(crate) damage: DamageEvents,
@@ -237,6 +239,7 @@ impl Observer {
             verdicts: ProgramVerdicts::new(scenario),
             mirrors: mirrors::Mirrors::new(scenario),
             node_events: NodeEvents::default(),
+            node_lives: Default::default(),
             changes: Default::default(),
             damage: DamageEvents::default(),
             group_history: None,
@@ -433,10 +436,14 @@ impl Observer {
         let subject = Subject::Invariant(name.to_owned());
         let detail = partition.map_or(Detail::None, Detail::Partition);
         let violation = Observation::new(Checker::Invariant, text).with(detail).on(subject);
+        self.report_broken_guarantee(at, at, violation);
+    }
 
+    /// Reports a violation in the selected cluster that has occurred `at` some time, and that was found `now`.
+    pub(crate) fn report_broken_guarantee(&mut self, at: SimTime, now: SimTime, violation: Violation) {
         let first_new = self.checkers.findings.len();
         self.checkers.add_finding(at, violation, None);
-        self.add_finding_entries(at, first_new);
+        self.add_finding_entries(now, first_new);
     }
 
     /// Returns the names of all checkers that have findings.

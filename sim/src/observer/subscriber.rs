@@ -139,6 +139,7 @@ macro_rules! for_each_subscriber {
             },
             $observer.mirrors,
             $observer.node_events,
+            $observer.node_lives,
             $observer.changes,
             $observer.timeline
         )

@@ -47,6 +47,11 @@ impl ScenarioRunner {
             | MetadataLogMatching
             | FlushedBeforeCounted
             | CommittedMetadataNeverLost => true,
+            BrokerFollowsMetadata | ControllerRegisters | RetentionProceeds => {
+                self.background_checkers.contains(checker)
+            }
+            LogDirStaysOnline => has_partitions,
+            NoUncaughtException => scenario.distribution().is_some(),
             PreVoteBeforeVote => scenario.clusters().any(|it| it.release.has_pre_vote),
             AuthorizedAccess => scenario.clusters().any(|it| it.security.is_some()),
             ContiguousSequences | NoZombieWrites => has_writes,
@@ -85,6 +90,7 @@ impl ScenarioRunner {
 pub(super) fn needs_nodes(checker: Checker) -> bool {
     use Checker::*;
     Checker::NEED_INNER_STATE.contains(&checker)
+        || Checker::OF_NODE_HEALTH.contains(&checker)
         || matches!(
             checker,
             LogMatching

@@ -22,6 +22,7 @@ pub mod handle;
 mod invariants;
 mod liveness_probes;
 mod mirror;
+mod node_health;
 mod outages;
 pub mod recovery;
 mod restart;

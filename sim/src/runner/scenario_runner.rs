@@ -140,6 +140,8 @@ pub struct ScenarioRunner {
     pub(super) overdue_recovery: Option<Box<OverdueRecovery>>,
     /// The stalls that a known bug of Kafka has excused.
     pub(super) recovery_warnings: Vec<String>,
+    /// The checkers of the nodes' background work that had something to check.
+    pub(super) background_checkers: Vec<Checker>,
     /// The ids of the nodes that have lost power or their disk.
     pub(super) damaged: SortedSet<(ClusterId, i32)>,
 }
@@ -165,6 +167,7 @@ impl ScenarioRunner {
             time_limit: scenario.limit,
             overdue_recovery: None,
             recovery_warnings: Vec::new(),
+            background_checkers: Vec::new(),
             scenarios,
             moved: SortedMap::new(),
             scenario,
@@ -292,6 +295,7 @@ impl ScenarioRunner {
         // The leaders of real nodes may have changed since they were polled, so their messages stay unchecked.
         if let Some(simulation) = env.simulator() {
             self.close_ledgers_early(simulation.world());
+            self.for_each_cluster(|runner| runner.check_node_failures(simulation.world()));
         }
         self.end_invariants(env.probe());
         script.after_run(self, env.probe());

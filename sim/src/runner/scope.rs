@@ -5,7 +5,7 @@ use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault, Work};
 use scenario::{Client, ClientKind, Scenario, Target, Verb};
 
 use super::ScenarioRunner;
-use super::environment::ClusterProbe;
+use super::environment::{ClusterProbe, apache};
 use crate::observer::mirrors::StartedFlow;
 
 impl ScenarioRunner {
@@ -17,6 +17,9 @@ impl ScenarioRunner {
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
         scope.later_kafka_versions.clone_from(&self.later_kafka_versions);
         scope.kafka_jars = self.scenario.distribution().map_or_else(Vec::new, |it| it.added_jars().to_vec());
+        if let Some(world) = probe.world().filter(|world| world.has_observed_nodes()) {
+            scope.kafka_errors = apache::logged_errors(world, &self.scenario, self.observer.origin);
+        }
         scope.skipped_checkers =
             self.scenario.skipped_checkers().iter().map(|checker| checker.name()).collect();
         let caveats = self.scenario.defects.iter().chain(&self.scenario.differences);

@@ -309,6 +309,7 @@ impl Outcomes {
             kafka_version: _,
             later_kafka_versions: _,
             kafka_jars: _,
+            kafka_errors: _,
             checkers: _,
             skipped_checkers: _,
             differences: _,

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use live::KafkaError;
+use supervisor::protocol::STATE_DIR;
+use world::program::DirImage;
 
 use super::error::{ReleaseError, at};
 use super::java::Java;
@@ -75,6 +77,18 @@ const LOGGING: [Logging; 4] = [
     Logging { jar: "log4j-slf4j-impl-", options: LOG4J_2_OPTIONS },
     Logging { jar: "log4j-slf4j2-impl-", options: LOG4J_2_OPTIONS },
 ];
+
+/// Returns the options that give each library in [`LOGGING`] another level, and adds the file that they name to a node's
+/// `files`. They must follow the library's usual options.
+pub fn set_log_level(level: &str, files: &mut DirImage) -> [String; 3] {
+    let (name, content) = LOG4J_FILE;
+    files.add_file(name, &content.replace("INFO", level));
+    [
+        format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"),
+        format!("-Dlog4j.configuration=file:{STATE_DIR}/{name}"),
+        format!("-Dorg.apache.logging.log4j.simplelog.level={level}"),
+    ]
+}
 
 pub struct Jars {
     pub version: String,

@@ -23,7 +23,7 @@ use broker_core::node::NewCluster;
 use bytes::Bytes;
 use sim::runner::handle::Handle;
 use supervisor::protocol::{NodeFiles, STATE_DIR, SupervisorCommand};
-use world::program::node::{Distribution, LogLine};
+use world::program::node::{Distribution, LogLine, LoggedError};
 use world::program::{DirImage, LaunchOptions, ProgramHost};
 use world::{ObservedNodes, ProgramCode, ProgramSpec};
 
@@ -52,6 +52,10 @@ const JVM_OPTIONS: [&str; 7] = [
 ];
 
 const PROPERTIES_FILE: &str = "server.properties";
+
+/// The levels that the logs can have. Each includes the errors, which the checkers need.
+pub const LOG_LEVELS: [&str; 5] = ["error", "warn", DEFAULT_LOG_LEVEL, "debug", "trace"];
+const DEFAULT_LOG_LEVEL: &str = "info";
 
 /// Where the jars come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,6 +88,8 @@ pub struct Release {
     host: Arc<ProgramHost>,
     /// The class path and the options for logging.
     java_options: Vec<String>,
+    /// `None` for the default.
+    log_level: Option<String>,
     broker_template: Template,
     controller_template: Template,
     settings: BTreeSet<String>,
@@ -123,6 +129,7 @@ impl Release {
                 env: Vec::new(),
             }),
             java_options: jars.java_options(),
+            log_level: None,
             broker_template: Template::new(),
             controller_template: Template::new(),
             settings: BTreeSet::new(),
@@ -134,6 +141,12 @@ impl Release {
         })?;
         jars.set_times(&dir)?;
         prepare::read(release_in(&dir))
+    }
+
+    /// Makes the nodes log at one of the [`LOG_LEVELS`], in upper or lower case.
+    pub fn with_log_level(self, level: Option<&str>) -> Release {
+        let log_level = level.map(str::to_ascii_lowercase).filter(|level| level != DEFAULT_LOG_LEVEL);
+        Release { log_level, ..self }
     }
 
     /// Returns what makes a scenario run on this release.
@@ -196,6 +209,10 @@ impl Distribution for Release {
             }
         };
         let mut command = self.java_command(&classes);
+        let mut files = DirImage::of_file(PROPERTIES_FILE, &properties);
+        if let Some(level) = &self.log_level {
+            command.extend(jars::set_log_level(level, &mut files));
+        }
         command.extend(["kafka.Kafka".to_owned(), format!("{STATE_DIR}/{PROPERTIES_FILE}")]);
         let data_dirs = data_dirs(config).into_iter().map(|dir| Path::new("/").join(dir)).collect();
         ProgramSpec {
@@ -205,7 +222,7 @@ impl Distribution for Release {
             builtin: None,
             aliases: Vec::new(),
             options: LaunchOptions {
-                files: Some(Arc::new(DirImage::of_file(PROPERTIES_FILE, &properties))),
+                files: Some(Arc::new(files)),
                 node: Some(NodeFiles { data_dirs }),
                 ..LaunchOptions::default()
             },
@@ -215,6 +232,14 @@ impl Distribution for Release {
             broker_addresses: Default::default(),
             cpu_limit: None,
         }
+    }
+
+    fn log_level(&self) -> Option<&str> {
+        self.log_level.as_deref()
+    }
+
+    fn errors(&self, log: &[LogLine]) -> Vec<LoggedError> {
+        log::errors(log)
     }
 
     fn last_error(&self, log: &[LogLine]) -> String {

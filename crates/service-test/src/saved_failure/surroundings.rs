@@ -20,7 +20,10 @@ impl Surroundings {
         let mut all = Surroundings::default();
         all.add("Highwater's build", build.as_bytes());
         if let Some(release) = scenario.distribution() {
-            all.add(KAFKA, release.fingerprint().as_bytes());
+            all.add(
+                KAFKA,
+                [release.fingerprint(), release.log_level().unwrap_or_default()].concat().as_bytes(),
+            );
         }
         let Some(host) = &scenario.program_host else { return all };
 

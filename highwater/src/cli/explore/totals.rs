@@ -30,6 +30,7 @@ pub(super) struct Totals {
     /// Runs by the kind of exemption.
     exemptions: wire::sorted::SortedMap<String, u64>,
     long_outages: u64,
+    kafka_errors: u64,
     /// For each seed with unexplained outages, their number and the first of them.
     unexplained: wire::sorted::SortedMap<u64, (usize, String)>,
 }
@@ -44,6 +45,8 @@ impl Totals {
         self.virtual_seconds += run.summary.virtual_seconds;
         self.findings.add(run);
         self.long_outages += run.long_outages;
+        self.kafka_errors =
+            self.kafka_errors.saturating_add(run.summary.counts.map_or(0, |it| it.kafka_errors));
         if let Some(first) = run.unexplained_outages.first() {
             self.unexplained.insert(run.summary.seed, (run.unexplained_outages.len(), first.clone()));
         }
@@ -120,6 +123,9 @@ impl Totals {
     /// Returns what the verdict does not cover.
     pub fn scope(&self, explorer: &Explorer, ended: StopReason) -> Vec<String> {
         let mut lines = Vec::from_iter(scope_note(explorer.kafka.as_ref(), &[]));
+        if self.kafka_errors > 0 {
+            lines.push(format!("Kafka logged {}", counted(self.kafka_errors, "error")));
+        }
         if self.exempted > 0 {
             let scenarios = counted(self.exempted, "scenario");
             lines.push(format!("{scenarios} had a loss, anomaly or stall that Kafka allows"));

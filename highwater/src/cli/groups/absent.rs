@@ -29,7 +29,8 @@ const ABSENT: &[(&str, &str, &str)] = &[
     ("audit matrix", "shard", "its result needs all runs together; --jobs uses more cores"),
     ("explore audit test", "until-violation", "use --fail-fast"),
     // Nodes
-    ("ui shell learn", "kafka kafka-home kafka-jar later-kafka-home", "Apache Kafka is too slow for interactive use; `highwater run` and `highwater page` take it"),
+    ("ui shell learn", "kafka kafka-home kafka-jar later-kafka-home kafka-log-level", "Apache Kafka is too slow for interactive use; `highwater run` and `highwater page` take it"),
+    ("compare", "kafka-log-level", "a comparison runs each release as it is; `highwater run` takes it, with --kafka-logs"),
     ("compare", "later-kafka-home", "each side of a comparison has one release; repeat --kafka-home to compare several"),
     // Reports
     ("audit matrix compare", "jsonl", "its result needs all runs together; --json prints it"),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use apache::release::Source;
+use apache::release::{LOG_LEVELS, Release, Source};
 use scenario::text::quote_path;
 use scenario::{Implementation, ScenarioFile};
 use world::ObservedNodes;
@@ -34,6 +34,9 @@ pub struct KafkaArgs {
     /// Take a version that a step names from the installation in DIR, and none from Maven; can be repeated
     #[arg(long, value_name = "DIR", requires = "first_release")]
     pub later_kafka_home: Vec<PathBuf>,
+    /// Let Apache Kafka's nodes log at this level instead of info; the same seed can then give another run
+    #[arg(long, value_name = "LEVEL", requires = "first_release", value_parser = LOG_LEVELS, ignore_case = true)]
+    pub kafka_log_level: Option<String>,
 }
 
 impl KafkaArgs {
@@ -67,7 +70,7 @@ impl KafkaArgs {
             return Err("error: this command runs only one release\n  = help: leave out --later-kafka-home"
                 .to_owned());
         }
-        let release = self.source().map(|source| load(&source, &self.kafka_jar)).transpose();
+        let release = self.source().map(|source| self.release(&source)).transpose();
         Ok(release.map_err(|(_, error)| error)?.map(|release| release.nodes()))
     }
 
@@ -83,7 +86,7 @@ impl KafkaArgs {
         overrides: &[String],
     ) -> Result<Option<ObservedNodes>, (u8, String)> {
         let Some(source) = self.source() else { return Ok(None) };
-        let first = load(&source, &self.kafka_jar)?;
+        let first = self.release(&source)?;
 
         let mut nodes = first.nodes();
         let versions = file.kafka_versions(overrides);
@@ -98,9 +101,13 @@ impl KafkaArgs {
 
         let later = self.later_sources(first.version(), versions);
         for source in later.map_err(|error| (USAGE, format!("error: {error}")))? {
-            nodes.later_distributions.push(Arc::new(load(&source, &self.kafka_jar)?));
+            nodes.later_distributions.push(Arc::new(self.release(&source)?));
         }
         Ok(Some(nodes))
+    }
+
+    fn release(&self, source: &Source) -> Result<Release, (u8, String)> {
+        Ok(load(source, &self.kafka_jar)?.with_log_level(self.kafka_log_level.as_deref()))
     }
 
     /// Returns the sources of the `versions` that steps name, except the `first` one of the nodes.
@@ -139,7 +146,8 @@ impl KafkaArgs {
         let homes =
             self.later_kafka_home.iter().map(|home| format!(" --later-kafka-home {}", quote_path(home)));
         let jars = self.kafka_jar.iter().map(|jar| format!(" --kafka-jar {}", quote_path(jar)));
-        self.source().iter().map(argument).chain(homes).chain(jars).collect()
+        let level = self.kafka_log_level.iter().map(|level| format!(" --kafka-log-level {level}"));
+        self.source().iter().map(argument).chain(homes).chain(jars).chain(level).collect()
     }
 }
 

@@ -190,10 +190,17 @@ impl Input {
         self.file.with_text(search::shrink::write::text(&document)).map_err(|error| error.to_string())
     }
 
-    /// Fails if the recorded nodes were Apache Kafka's, and the options name no release.
+    /// Fails if the recorded nodes were Apache Kafka's, and the options lack the release or the level of its logs.
     pub fn require_kafka(&self, options: &KafkaArgs) -> Result<(), String> {
         match (self.recorded_kafka(), options.source()) {
             (Some(kafka), None) => Err(needs_kafka(&self.argument, kafka)),
+            (Some(RecordedKafka { log_level: Some(level), .. }), _) if options.kafka_log_level.is_none() => {
+                Err(format!(
+                    "error: {} is a run with another level of Kafka's logs\n  = help: add --kafka-log-level {}",
+                    self.argument.display(),
+                    text::quote_argument(level)
+                ))
+            }
             _ => Ok(()),
         }
     }
@@ -212,8 +219,10 @@ fn needs_kafka(argument: &Path, kafka: &RecordedKafka) -> String {
     let version = text::quote_argument(&kafka.version);
     let jars: String =
         kafka.jars.iter().map(|jar| format!(", and --kafka-jar {}", text::quote_argument(jar))).collect();
+    let level = kafka.log_level.as_deref().map(text::quote_argument);
+    let level = level.map(|level| format!(", and --kafka-log-level {level}")).unwrap_or_default();
     format!(
-        "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR{jars}",
+        "error: {} is a run on Apache Kafka {version}\n  = help: add --kafka {version}, or --kafka-home DIR{jars}{level}",
         argument.display()
     )
 }

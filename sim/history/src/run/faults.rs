@@ -203,7 +203,7 @@ impl RunHistory {
     }
 
     /// Returns the faults of the links between two processes.
-    pub(crate) fn faults_between(&self, a: ProcId, b: ProcId) -> impl Iterator<Item = Fault> {
+    pub fn faults_between(&self, a: ProcId, b: ProcId) -> impl Iterator<Item = Fault> {
         self.link_faults(b, a).into_iter().chain(self.link_faults(a, b))
     }
 

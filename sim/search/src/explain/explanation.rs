@@ -36,7 +36,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
     let Context { violation, recording, .. } = context;
     let facts = &recording.facts[..recording.facts.partition_point(|fact| fact.at <= context.found_at)];
     let Some(life) = Life::find(context, facts) else {
-        let node = if let Subject::Node(id) = violation.subject {
+        let node = if let Subject::Node(id) | Subject::Controller(id) = violation.subject {
             recording.history.node(recording.cluster, id)
         } else {
             None

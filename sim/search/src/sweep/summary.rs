@@ -160,6 +160,9 @@ impl RunSummary {
         });
         let has_processes = !report.programs.is_empty() || report.scope.kafka_version.is_some();
         let warnings = report.warnings.iter().filter(|_| has_processes);
+        // Without nodes and times, the same errors of different runs add up.
+        let logged =
+            report.scope.kafka_errors.iter().map(|it| format!("the nodes logged errors in {}", it.logger));
         RunSummary {
             case,
             seed: report.seed,
@@ -180,7 +183,11 @@ impl RunSummary {
             events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
             states: report.coverage.states.clone(),
             source_line: reports::ci::failure_line(report),
-            warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
+            warnings: warnings
+                .filter_map(|text| text.lines().next())
+                .map(str::to_owned)
+                .chain(logged)
+                .collect(),
             faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
             withheld: report.scope.withheld_faults.clone(),
             failure: None,

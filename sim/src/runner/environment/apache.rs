@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use reports::logged_errors::LoggedErrors;
 use scenario::Scenario;
 use scenario::diagnostic::Diagnostic;
 use supervisor::protocol::Notice;
@@ -140,6 +141,29 @@ pub(crate) fn logs(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<(
         Some((world.name(proc).to_string(), text))
     };
     world.procs().filter_map(log_of).collect()
+}
+
+/// Counts the errors in the logs by node and logger.
+pub(crate) fn logged_errors(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<LoggedErrors> {
+    let mut all: Vec<LoggedErrors> = Vec::new();
+    for proc in world.procs() {
+        let first_of_node = all.len();
+        for error in world.logged_errors(proc) {
+            match all[first_of_node..].iter_mut().find(|known| known.logger == error.logger) {
+                Some(known) => known.count += 1,
+                None => all.push(LoggedErrors {
+                    node: world.name(proc).to_string(),
+                    logger: error.logger,
+                    count: 1,
+                    first_at_seconds: ((error.at.0 as f64 - origin.0 as f64) / 1e6).round() / 1e3,
+                    first_message: scenario.secrets.hide_known(&error.message).into_owned(),
+                }),
+            }
+        }
+    }
+
+    all.sort_by(|one, other| one.first_at_seconds.total_cmp(&other.first_at_seconds));
+    all
 }
 
 /// Returns a warning for each limit of the supervisor that can have changed what a node did.

@@ -189,7 +189,7 @@ mod tests {
     use broker_core::config::NodeConfig;
     use broker_core::node::NewCluster;
     use serde_json::{Value, json};
-    use world::program::node::{Distribution, LogLine};
+    use world::program::node::{Distribution, LogLine, LoggedError};
     use world::{ClusterObserver, ObservedNodes, ProgramSpec};
 
     use super::*;
@@ -222,6 +222,14 @@ mod tests {
 
         fn program(&self, _: &NodeConfig) -> ProgramSpec {
             unreachable!()
+        }
+
+        fn log_level(&self) -> Option<&str> {
+            None
+        }
+
+        fn errors(&self, _: &[LogLine]) -> Vec<LoggedError> {
+            Vec::new()
         }
 
         fn last_error(&self, _: &[LogLine]) -> String {

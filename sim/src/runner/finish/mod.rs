@@ -63,7 +63,8 @@ impl ScenarioRunner {
         self.warn_of_unused_parts();
         self.check_final_expectations(env)?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
-        Ok(())
+        // This can take time, which must not help an expectation.
+        env.simulator().map_or(Ok(()), |sim| self.check_background_work(sim))
     }
 
     /// Returns a copy of the runner whose history was validated against the leaders' current logs, as if the run ended

@@ -440,7 +440,7 @@ impl ScenarioRunner {
 fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
     match subject {
         Subject::Quorum if !cluster.name.is_empty() => format!("{subject} of {}", cluster.name),
-        Subject::Node(_) => cluster.host_name(&subject.to_string()),
+        Subject::Node(_) | Subject::Controller(_) => cluster.host_name(&subject.to_string()),
         Subject::Program(name) | Subject::Invariant(name) => name.clone(),
         _ => cluster.qualify(&subject.to_string()),
     }

@@ -4,6 +4,7 @@
 use broker_core::config::NODE_KEYS;
 use client::config::SETTINGS;
 use scenario::{Client, ClientKind, Duration, DurationRange, Scenario, SettingChanges};
+use wire::sans_io::Nanos;
 use world::World;
 
 use super::pending::{Pending, Reason};
@@ -18,12 +19,18 @@ const MESSAGES_PER_TRANSACTION: f64 = 60.0;
 /// Larger values of a setting mean "forever", and would overflow a sum.
 const MAX_SETTING: u64 = u32::MAX as u64;
 
-/// The timers that can run in turn before a quorum has a leader, a broker is registered and its replicas are in sync.
-const NODE_TIMERS: [&str; 13] = [
+/// The longest backoff of Kafka's `ControllerRegistrationManager`, in milliseconds.
+const MAX_REGISTRATION_BACKOFF_MS: u64 = 120_000;
+
+/// The timers that can run in turn before a node knows the leader of the quorum.
+const QUORUM_TIMERS: [&str; 4] = [
     "controller.quorum.fetch.timeout.ms",
     "controller.quorum.election.timeout.ms",
     "controller.quorum.election.backoff.max.ms",
     "controller.quorum.request.timeout.ms",
+];
+/// The timers that can then run in turn before a broker is registered and its replicas are in sync.
+const NODE_TIMERS: [&str; 9] = [
     "broker.session.timeout.ms",
     "broker.heartbeat.interval.ms",
     "initial.broker.registration.timeout.ms",
@@ -99,6 +106,20 @@ impl<'a> LivenessBounds<'a> {
         from_millis(self.nodes_ms())
     }
 
+    /// Returns the deadline for the next metadata of a node that has had none for `lag`. The waits between its attempts
+    /// to connect double, so the next one is no longer than all earlier ones.
+    pub(crate) fn for_metadata_fetch(&self, lag: Nanos) -> Duration {
+        let connecting_ms = lag.as_millis().min(self.node_setting("socket.connection.setup.timeout.max.ms"));
+        from_millis(self.quorum_ms() + connecting_ms)
+    }
+
+    /// Returns the deadline for a controller that has tried to register for `uptime`. Its backoff doubles too.
+    pub(crate) fn for_controller_registration(&self, uptime: Nanos) -> Duration {
+        let request_ms =
+            self.node_setting("request.timeout.ms").max(self.node_setting("controller.socket.timeout.ms"));
+        from_millis(self.quorum_ms() + request_ms + uptime.as_millis().min(MAX_REGISTRATION_BACKOFF_MS))
+    }
+
     /// Returns the deadline for a producer's next acknowledgement. Earlier messages may have to time out
     /// first.
     ///
@@ -162,9 +183,16 @@ impl<'a> LivenessBounds<'a> {
         from_millis(self.stabilization_ms(group) + open + members.map(records).max().unwrap_or(0))
     }
 
+    fn quorum_ms(&self) -> u64 {
+        QUORUM_TIMERS.iter().map(|name| self.node_setting(name)).sum()
+    }
+
     fn nodes_ms(&self) -> u64 {
         let start = self.scenario.cluster.host.start.high.0 / 1_000_000;
-        RECOVERY_MS + start + NODE_TIMERS.iter().map(|name| self.node_setting(name)).sum::<u64>()
+        RECOVERY_MS
+            + start
+            + self.quorum_ms()
+            + NODE_TIMERS.iter().map(|name| self.node_setting(name)).sum::<u64>()
     }
 
     /// Returns the time in which one thread checks all files of a node.

@@ -344,6 +344,11 @@ impl World {
         self.hosts[host as usize].clock.is_wrong()
     }
 
+    /// Returns the files of a host, as its processes see them.
+    pub fn page_cache(&self, host: u32) -> crate::disk::Files<'_> {
+        crate::disk::Files { disk: &self.hosts[host as usize].disk, chunks: &self.chunks }
+    }
+
     /// Returns the paths of all files of a host, sorted.
     pub fn files(&self, host: u32) -> Vec<String> {
         self.hosts[host as usize].disk.files()

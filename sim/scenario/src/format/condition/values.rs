@@ -179,6 +179,10 @@ impl ValueReader<'_, '_> {
             };
             return Err(tree.error(text).help("list the name in \"finally\": { \"violations\": […] }"));
         }
+        if Checker::OF_NODE_HEALTH.contains(&checker) {
+            let diagnostic = tree.error("the health of the nodes is checked only after the last expectation");
+            return Err(diagnostic.help("list the name in \"finally\": { \"violations\": […] }"));
+        }
         Ok(Test::Violation(checker.name().to_owned()))
     }
 }

@@ -27,6 +27,10 @@ impl DirImage {
         DirImage { dirs: Vec::new(), files: vec![(name.into(), content.into())] }
     }
 
+    pub fn add_file(&mut self, name: &str, content: &str) {
+        self.files.push((name.into(), content.into()));
+    }
+
     /// Reads the directory `name` in `root`. It may hold only directories and regular files.
     pub fn read(root: &Path, name: &str) -> io::Result<DirImage> {
         let (mut image, mut bytes) = (DirImage::default(), 0);

@@ -45,6 +45,34 @@ pub trait Distribution: Send + Sync {
 
     /// Returns the reason for the end of a process, in the words of its log.
     fn last_error(&self, log: &[LogLine]) -> String;
+
+    /// Returns the level of the logs, unless it is the default. Threads can switch when they log, so it changes a run.
+    fn log_level(&self) -> Option<&str>;
+
+    /// Returns the errors in the log of a node.
+    fn errors(&self, log: &[LogLine]) -> Vec<LoggedError>;
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoggedError {
+    pub at: SimTime,
+    /// The class that has logged it.
+    pub logger: String,
+    /// One line, with the exceptions and without their stack frames.
+    pub message: String,
+    /// `None` for an error that the node has handled.
+    pub failure: Option<NodeFailure>,
+}
+
+/// An error that has ended a part of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeFailure {
+    /// An exception has ended a thread or a task.
+    Uncaught {
+        /// True for a timeout or a failed connection.
+        is_of_network: bool,
+    },
+    LostLogDir,
 }
 
 /// A line that a node has printed, with its `\n`.
@@ -83,6 +111,12 @@ impl World {
         let lines = self.node_log(proc).map_or(&[][..], |log| &log.lines);
         let first = lines.partition_point(|line| line.incarnation < self.incarnation(proc));
         Some(self.distribution_of(proc)?.last_error(&lines[first..]))
+    }
+
+    /// Returns the errors of all processes of a node of Apache Kafka.
+    pub fn logged_errors(&self, proc: ProcId) -> Vec<LoggedError> {
+        let logged = self.distribution_of(proc).zip(self.node_log(proc));
+        logged.map_or_else(Vec::new, |(release, log)| release.errors(&log.lines))
     }
 
     pub(super) fn is_apache_node(&self, p: u32) -> bool {

@@ -1,0 +1,153 @@
+//! `NoUncaughtException` and `LogDirStaysOnline`: a part of a node fails only because of a fault of that very node.
+
+use checkers::{Checker, Observation};
+use history::run::{Fault, How};
+use scenario::{NodeDef, parse_kafka_version};
+use wire::sans_io::Nanos;
+use world::program::node::NodeFailure;
+use world::{ProcId, SimTime, World};
+
+use super::on_node;
+use crate::runner::ScenarioRunner;
+
+/// The time after a fault in which a request can still fail: the default of `request.timeout.ms`.
+const AFTERMATH: Nanos = Nanos::from_secs(30);
+/// The time in which a controller reads its disk and joins the quorum. No event marks the end of that.
+const CONTROLLER_STARTUP: Nanos = Nanos::from_secs(10);
+
+/// A failure, with what its node was doing.
+#[derive(Clone, Copy, Debug)]
+struct Incident {
+    failure: NodeFailure,
+    at: SimTime,
+    is_starting: bool,
+}
+
+impl ScenarioRunner {
+    /// Reports the failures in the selected cluster that no fault explains.
+    pub(in crate::runner) fn check_node_failures(&mut self, world: &World) {
+        if !world.has_observed_nodes() && self.observer.node_lives.lost_dirs.is_empty() {
+            return;
+        }
+
+        let scenario = self.scenario.clone();
+        for node in &scenario.cluster.nodes {
+            let Some(proc) = world.proc(&node.name) else { continue };
+            let lost_dirs = self.observer.node_lives.lost_dirs.iter().filter(|(own, ..)| *own == proc);
+            let lost_dirs = lost_dirs.map(|(_, at, text)| (NodeFailure::LostLogDir, *at, text.clone()));
+            let logged = world.logged_errors(proc).into_iter();
+            let logged = logged.filter_map(|error| Some((error.failure?, error.at, error.message)));
+
+            for (failure, at, message) in Vec::from_iter(lost_dirs.chain(logged)) {
+                let incident = Incident { failure, at, is_starting: self.is_starting(node, proc, at) };
+                if self.is_explained(world, node, proc, incident) {
+                    continue;
+                }
+
+                let (checker, action) = match failure {
+                    NodeFailure::LostLogDir => (Checker::LogDirStaysOnline, "took a log directory offline"),
+                    NodeFailure::Uncaught { .. } => {
+                        (Checker::NoUncaughtException, "had an uncaught exception")
+                    }
+                };
+                let message = scenario.secrets.hide_known(&message);
+                let text =
+                    format!("{} {action}, and no fault of that node explains it: {message}", node.name);
+                let violation = on_node(Observation::new(checker, text), node);
+                self.observer.report_broken_guarantee(at.max(self.observer.origin), world.now(), violation);
+            }
+        }
+    }
+
+    fn is_starting(&self, node: &NodeDef, proc: ProcId, at: SimTime) -> bool {
+        self.observer.node_lives.start(proc, at).is_none_or(|start| match node.broker {
+            true => start.unfenced_at.is_none_or(|unfenced| at <= unfenced),
+            false => at.since(start.at) <= CONTROLLER_STARTUP,
+        })
+    }
+
+    fn is_explained(&self, world: &World, node: &NodeDef, proc: ProcId, incident: Incident) -> bool {
+        let history = &self.observer.outages.history;
+        let of_links = world.procs().flat_map(|peer| history.faults_between(proc, peer));
+        if history.faults_of(proc).chain(of_links).any(|fault| explains(&fault, incident)) {
+            return true;
+        }
+
+        // A node may refuse the settings or the release that a step has given it.
+        let is_reconfigured = self.setting_changes.iter().any(|(name, _)| *name == node.name);
+        if incident.is_starting && (is_reconfigured || was_downgraded(world, proc)) {
+            return true;
+        }
+
+        match incident.failure {
+            NodeFailure::Uncaught { .. } => self.is_metadata_broken(incident.at),
+            // A disk with a size can be full.
+            NodeFailure::LostLogDir => {
+                let disk = world.disk(world.host_of(proc));
+                let mut dirs = world.node_config(proc).into_iter().flat_map(|config| &config.log_dirs);
+                dirs.any(|dir| disk.space(dir).is_some())
+            }
+        }
+    }
+}
+
+/// Returns true if a fault of a node, or of one of its links, can have caused its failure.
+fn explains(fault: &Fault, incident: Incident) -> bool {
+    let ended_within = |span: Nanos| fault.until.is_none_or(|until| incident.at <= until + span);
+    fault.from <= incident.at
+        && match fault.how {
+            // A shutdown closes files and interrupts threads that are still at work.
+            How::Stopped => ended_within(Nanos::ZERO),
+            // Each later start reads what these have left on the disk.
+            How::PowerLost | How::NewDisk => incident.is_starting,
+            // Damaged bytes can be read at any later time.
+            How::Disk(_) => fault.destroys_data(),
+            How::Paused | How::Link(..) | How::Intercepted(_) => {
+                incident.failure == NodeFailure::Uncaught { is_of_network: true } && ended_within(AFTERMATH)
+            }
+            // Kafka promises to recover from the end of its process.
+            How::Killed | How::Failed | How::Exited => false,
+        }
+}
+
+fn was_downgraded(world: &World, proc: ProcId) -> bool {
+    let launches = world.node_log(proc).into_iter().flat_map(|log| &log.launches);
+    !launches.map(|(version, _)| parse_kafka_version(version)).is_sorted()
+}
+
+#[cfg(test)]
+mod tests {
+    use history::RunHistory;
+    use scenario::ClusterId;
+    use world::{ProcEvent, SimEventKind};
+
+    use super::*;
+
+    #[test]
+    fn a_fault_explains_only_its_kind_of_failure_at_its_time() {
+        let second = |seconds| SimTime::ZERO + Nanos::from_secs(seconds);
+        let mut history = RunHistory::default();
+        history.on_event(second(10), ProcId(0), ClusterId::FIRST, &SimEventKind::Proc(ProcEvent::Paused));
+        history.on_event(second(20), ProcId(0), ClusterId::FIRST, &SimEventKind::Proc(ProcEvent::Resumed));
+        let mut fault = history.faults_of(ProcId(0)).next().unwrap();
+
+        let timeout = NodeFailure::Uncaught { is_of_network: true };
+        let bug = NodeFailure::Uncaught { is_of_network: false };
+        for (how, failure, at, is_starting, expected) in [
+            (How::Paused, timeout, 9, false, false),
+            (How::Paused, timeout, 21, false, true),
+            (How::Paused, timeout, 51, false, false),
+            (How::Paused, bug, 21, false, false),
+            (How::Paused, NodeFailure::LostLogDir, 21, false, false),
+            (How::Stopped, bug, 11, false, true),
+            (How::Stopped, bug, 21, true, false),
+            (How::PowerLost, NodeFailure::LostLogDir, 21, true, true),
+            (How::PowerLost, NodeFailure::LostLogDir, 21, false, false),
+            (How::Killed, NodeFailure::LostLogDir, 21, true, false),
+        ] {
+            fault.how = how;
+            let incident = Incident { failure, at: second(at), is_starting };
+            assert_eq!(explains(&fault, incident), expected, "{how:?}, {incident:?}");
+        }
+    }
+}
