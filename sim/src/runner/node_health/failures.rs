@@ -102,7 +102,7 @@ fn explains(fault: &Fault, incident: Incident) -> bool {
             How::PowerLost | How::NewDisk => incident.is_starting,
             // Damaged bytes can be read at any later time.
             How::Disk(_) => fault.destroys_data(),
-            How::Paused | How::Link(..) | How::Intercepted(_) => {
+            How::Paused | How::Link(..) | How::Intercepted(_) | How::Obstructed(..) => {
                 incident.failure == NodeFailure::Uncaught { is_of_network: true } && ended_within(AFTERMATH)
             }
             // Kafka promises to recover from the end of its process.

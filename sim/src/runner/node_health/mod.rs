@@ -14,7 +14,7 @@ mod retention;
 
 use bytes::Bytes;
 use checkers::{Checker, Observation, Subject, Violation};
-use history::run::Fault;
+use history::run::{Fault, How};
 use scenario::{Duration, NodeDef};
 use wire::Rope;
 use wire::batch::{Batch, Batches};
@@ -112,8 +112,14 @@ impl ScenarioRunner {
 
     /// Returns the time since the last of these faults or of the cluster's changes, unless a fault still lasts.
     fn calm_time(&self, world: &World, mut faults: impl Iterator<Item = Fault>) -> Option<Nanos> {
+        let end = |fault: Fault| match fault.how {
+            // It lasts until the next response, which a stuck node never gets. But no intercept outlasts the steps.
+            How::Obstructed(..) => fault.until.or(Some(world.now())),
+            _ => fault.until,
+        };
+
         let changed_at = self.observer.node_lives.changed_at;
-        let since = faults.try_fold(changed_at, |last: SimTime, fault| Some(last.max(fault.until?)))?;
+        let since = faults.try_fold(changed_at, |last: SimTime, fault| Some(last.max(end(fault)?)))?;
         Some(world.now().since(since))
     }
 
