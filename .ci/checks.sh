@@ -45,15 +45,10 @@ check script-tests 5 "linters mdbook" "pytest --quiet -p no:cacheprovider .ci to
 # Advisories are skipped: their database is not in a package registry.
 check licences 10 cargo-deny "cargo deny check --hide-inclusion-graph licenses bans sources"
 
-job merge slow-tests
-# The nightly has the thousand runs of the example, of which another test makes the first 24.
-check slow-tests 45 checked "cargo slow-tests --skip in_a_thousand_runs"
-check ignored-tests 45 "" ".ci/ignored-tests"
-
 job merge page
-# The nightly has the lessons' twenty seeds, and their 200 sequences of clicks.
+# The nightly has the lessons' twenty seeds, their 200 sequences of clicks, and the tests that `short` skips.
 check page 20 "checked page-modules chromium kcat" \
-  "cd page && HIGHWATER=../$checked LESSON_SEEDS=3 CLICK_SEQUENCES=30 node check && git diff --exit-code dist"
+  "cd page && HIGHWATER=../$checked LESSON_SEEDS=3 CLICK_SEQUENCES=30 node check short && git diff --exit-code dist"
 
 job merge clients
 check client-libraries 20 "checked python go node" "tests/interop/run --highwater $checked"
@@ -62,10 +57,11 @@ check kafka-tools 10 "checked python" "tests/interop/side-by-side --highwater $c
 check shell 10 "checked python kcat" "tests/interop/shell/compare --highwater $checked"
 
 job merge programs
-# The manual's examples use a database, HTTP, Avro and the search. The nightly has all tests of those.
+# The manual's examples use a database, HTTP, Avro and the search. The nightly has all files of tests.
 check services 20 "checked python $databases" \
-  "tests/interop/services/run $checked --ignore=test_{deps,http,schemas,search,stack_dumps}.py"
-check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked"
+  "tests/interop/services/run $checked test_{command,gate,kernel,verdict}.py"
+# The nightly also has the examples for Spring and the outbox, which take a third of the time.
+check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked 'python/|postgres/|digests'"
 check program-outages 10 "checked $languages" "tests/interop/program-outages --highwater $checked"
 # The digest comes first: it fetches the release, without which the lack of Maven is refused before that of Java.
 check simulated-kafka 20 "checked python java" "tests/interop/releases --highwater $checked digest refusals checksums"
@@ -74,33 +70,37 @@ job merge manual
 check manual 20 "checked $languages kcat $databases" ".ci/manual $checked"
 
 job merge targets background
-check rustdoc 80 "" "RUSTDOCFLAGS='--cfg madsim -D warnings' cargo doc --quiet --workspace --no-deps $aside"
-check other-workspaces 80 "rustfmt clippy" "
+check other-workspaces 80 rustfmt "
   cargo fmt --check --manifest-path tests/fuzz/Cargo.toml
-  cargo fmt --check --manifest-path tests/wire-compat/Cargo.toml
-  cargo clippy --quiet --locked --manifest-path tests/fuzz/Cargo.toml --all-targets $aside -- -D warnings"
+  cargo fmt --check --manifest-path tests/wire-compat/Cargo.toml"
 # The core has no clock, thread, socket or file.
 check bare-metal 80 aarch64-unknown-none \
   "cargo check --quiet --target aarch64-unknown-none $aside -p highwater-wire -p highwater-broker-core -p highwater-client"
 # The supervisor's system calls, with the C library of the packages.
 check musl 80 "$(uname -m)-unknown-linux-musl" \
   "cargo check --quiet --target $(uname -m)-unknown-linux-musl $aside -p highwater-supervisor"
-# A path is larger on Windows, which takes some types over the limits of two lints. The C libraries are never linked.
-# Only the unit tests of `os` have code for Windows. The nightly runs all tests under Wine.
-check windows 80 "clippy x86_64-pc-windows-gnu mingw" "
-  CFLAGS=-O0 cargo clippy --quiet --lib --bins --test all --target x86_64-pc-windows-gnu $aside -- \
-    -D warnings -A clippy::result_large_err -A clippy::large_enum_variant
-  cargo clippy --quiet --all-targets --target x86_64-pc-windows-gnu $aside -p highwater-os -- -D warnings"
-# The nightly checks all crates, whose C libraries need Apple's headers.
+# The code for other platforms is in `os`. The nightly checks all crates.
+check windows-os 80 "clippy x86_64-pc-windows-gnu" \
+  "cargo clippy --quiet --all-targets --target x86_64-pc-windows-gnu $aside -p highwater-os -- -D warnings"
 check macos 80 "clippy aarch64-apple-darwin" \
   "cargo clippy --quiet --all-targets --target aarch64-apple-darwin $aside -p highwater-os -- -D warnings"
 # RUSTFLAGS replaces the `--cfg madsim` of .cargo/config.toml. Users and packages build without it too.
 check webassembly 80 wasm32-unknown-unknown \
   "RUSTFLAGS='-D warnings' cargo check --quiet --locked --target wasm32-unknown-unknown $aside -p highwater-page-wasm"
 
+# Listing the slow tests compiles them. That uses the second core during the jobs above, which mostly need only one.
+job merge slow-tests background
+check ignored-tests 80 checked ".ci/ignored-tests"
+
+job merge slow-tests
+# The nightly has these long tests. Here, another test makes the first 24 of the thousand runs, and the check `sweeps` runs
+# the exercises and generated scenarios.
+check slow-tests 45 checked "
+  cargo slow-tests --skip in_a_thousand_runs --skip exercises_fail_without_their_decisive_step \
+    --skip a_fifth_of_the_scenarios_has_the_size --skip most_transactional_clients_have_input"
+
 job merge sweeps background
 check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
-check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check sweeps 60 checked ".ci/sweeps $checked"
 check causes 30 "checked python" "tests/judge_of_causes/judge $checked --outages 40"
 
@@ -112,8 +112,20 @@ check more-seeds 60 checked "
   $checked sweep scenarios/labs scenarios/kills --seeds 101..200
   $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
 check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
+check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
+check ci-guide 90 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
 check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 1001 1124 1140 2061 2106"
 check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
+
+job nightly lints
+# Each of these compiles the workspace once more.
+check rustdoc 80 "" "RUSTDOCFLAGS='--cfg madsim -D warnings' cargo doc --quiet --workspace --no-deps $aside"
+check fuzz-lints 80 clippy \
+  "cargo clippy --quiet --locked --manifest-path tests/fuzz/Cargo.toml --all-targets $aside -- -D warnings"
+# A path is larger on Windows, which takes some types over the limits of two lints. The C libraries are never linked.
+check windows 80 "clippy x86_64-pc-windows-gnu mingw" "
+  CFLAGS=-O0 cargo clippy --quiet --lib --bins --test all --target x86_64-pc-windows-gnu $aside -- \
+    -D warnings -A clippy::result_large_err -A clippy::large_enum_variant"
 
 job nightly platforms
 minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
@@ -150,7 +162,7 @@ check hundred-brokers 30 "packaged valgrind time" "
   [ \$peak_kib -le 450000 ]"
 
 job nightly tests
-check tests-full 120 "" "PROPTEST_CASES=2000 PROPERTY_DRAWS=300 FULL_SWEEPS=1 $all_tests"
+check tests-full 120 "" "PROPTEST_CASES=2000 PROPERTY_DRAWS=300 FULL_SWEEPS=1 $all_tests --skip ci_guide::"
 check counts 45 "" "COUNT_DRAWS=1000000..1002000 $all_tests reports_agree_with_the_judge"
 check waits 45 "" "COUNT_DRAWS=2001000..2003000 $all_tests reports_agree_with_the_judge"
 check invariants 45 "" "INVARIANT_DRAWS=2000 $all_tests invariants_agree_with_the_film"

@@ -165,6 +165,12 @@ def test_the_jobs_of_a_tier_are_json(tmp_path: Path) -> None:
     assert json.loads(Runner(tmp_path, TIERS).run("--jobs", "merge").stdout) == ["quick/first", "merge/second", "merge/third"]
 
 
+def test_a_job_can_have_checks_in_both_lanes(tmp_path: Path) -> None:
+    runner = Runner(tmp_path, 'job merge both background\ncheck a 1 "" true\njob merge both\ncheck b 1 "" true')
+    assert json.loads(runner.run("--jobs", "merge").stdout) == ["merge/both"]
+    assert runner.results("merge/both") == {"a": "ok", "b": "ok"}
+
+
 @pytest.mark.parametrize(
     ("table", "words", "message"),
     [
