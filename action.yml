@@ -1,5 +1,5 @@
 name: Highwater
-description: Test a Kafka program, or run scenarios, on a simulated cluster over many seeds
+description: Test a Kafka program, or run scenarios, on a simulated cluster over many seeds or every plan of a few faults
 branding: { icon: activity, color: blue }
 
 inputs:
@@ -11,12 +11,19 @@ inputs:
       A program to test with `highwater test`, in place of a scenario. No shell interprets it.
       With neither, the options and the command are those of highwater.args in the repository's root.
     default: ""
+  max-faults:
+    description: >-
+      Tries every plan of up to this many faults, such as 2, in place of the scenario's own faults.
+      The scenario files of counter-examples go to `pages`. A loss that Kafka allows fails the step only with `fail-on-loss`.
+    default: ""
   seeds:
-    description: Seeds and ranges, such as 1..500 or 5,8,20..30. The default is 1..200 for a scenario. A command without seeds and budget runs the gate.
+    description: >-
+      Seeds and ranges, such as 1..500 or 5,8,20..30. The default is 1..200 for a scenario, and 1 with `max-faults`.
+      A command without seeds and budget runs the gate.
     default: ""
   budget:
     description: >-
-      Time limit for starting runs of each line of `scenario` (30s, 10m, 2h; default 5m). The step fails if seeds remain.
+      Time limit for starting runs of each line of `scenario` (30s, 10m, 2h; default 5m). The step fails if seeds or plans remain.
       A command without seeds has no default: with a budget, it is searched until the time is used.
     default: ""
   fail-on-loss:
@@ -37,7 +44,7 @@ inputs:
     description: Name of the JUnit file
     default: highwater.xml
   pages:
-    description: Folder for the HTML overview and the pages of failed runs
+    description: Folder for the HTML overview, the pages of failed runs and the files of counter-examples
     default: highwater-pages
   upload:
     description: >-
@@ -93,6 +100,7 @@ runs:
       env:
         SCENARIO: ${{ inputs.scenario }}
         COMMAND: ${{ inputs.command }}
+        MAX_FAULTS: ${{ inputs.max-faults }}
         SEEDS: ${{ inputs.seeds }}
         BUDGET: ${{ inputs.budget }}
         FAIL_ON_LOSS: ${{ inputs.fail-on-loss }}

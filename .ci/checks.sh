@@ -153,7 +153,7 @@ check services-full 20 "packaged python $databases" "tests/interop/services/run 
 check package-programs 20 "packaged $languages $databases" "tests/interop/programs --highwater $packaged"
 check wheel-fixtures 10 "packages $languages" "tests/interop/fixtures --wheel $wheel"
 check manual-slow 180 "packaged $languages kcat $databases" ".ci/manual --slow $packaged"
-check ci-examples 20 packages ".ci/examples $packaged $wheel"
+check ci-examples 45 packages ".ci/examples $packaged $wheel"
 check fleet 10 "packaged python" "fleet/test_paths.py $packaged"
 check hundred-brokers 30 "packaged valgrind time" "
   .ci/budget $packaged --nightly

@@ -8,6 +8,7 @@ mod audit_folder;
 #[cfg(unix)]
 mod broker;
 mod causes;
+mod ci_guide;
 mod cli {
     mod new;
 }

@@ -76,6 +76,29 @@ install() {
 # Prints the words of a text, one on each line. It splits at whitespace and honours quotes, without evaluating anything.
 split_words() { xargs -n 1 printf '%s\n' <<<"$1"; }
 
+# Succeeds if the caller's array `args` has the option $1.
+has_option() {
+  local word
+  for word in ${args[@]+"${args[@]}"}; do
+    [ "${word%%=*}" != "$1" ] || return 0
+  done
+  return 1
+}
+
+# Adds the options for the size of a sweep to the caller's array `args`.
+add_size_options() {
+  if [ -n "${MAX_FAULTS:-}" ]; then
+    [[ $MAX_FAULTS =~ ^[0-9]+$ ]] || fail "the input max-faults is not a whole number: expected one such as 2"
+    ! has_option --max-faults || fail "give the input max-faults or --max-faults in args, not both"
+    args+=(--max-faults "$MAX_FAULTS")
+  fi
+
+  # Each seed would repeat all plans.
+  if [ -n "${SEEDS:-}" ] || ! has_option --max-faults; then args+=(--seeds "${SEEDS:-1..200}"); fi
+  # A merge refuses a budget.
+  if [ -n "${BUDGET:-}" ] || ! has_option --merge; then args+=(--budget "${BUDGET:-5m}"); fi
+}
+
 sweep() {
   local word words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
   words=$(split_words "${ARGS:-}") || fail "a quotation mark in args is not closed"
@@ -91,16 +114,21 @@ sweep() {
     fail "the input scenario or command is missing, and there is no file highwater.args"
   [ ${#scenarios[@]} = 0 ] || [ ${#command[@]} = 0 ] || fail "give the input scenario or command, not both"
   case ${FAIL_ON_LOSS:-false} in
-    true) [[ " ${args[*]:-} " == *" --fail-on-loss "* ]] || args+=(--fail-on-loss) ;;
+    true) has_option --fail-on-loss || args+=(--fail-on-loss) ;;
     false) ;;
     *) fail "the input fail-on-loss is $FAIL_ON_LOSS, expected true or false" ;;
   esac
+  if [ ${#scenarios[@]} -gt 0 ]; then
+    add_size_options
+  elif [ -n "${MAX_FAULTS:-}" ]; then
+    fail "the input max-faults needs the input scenario: the test of a command chooses its own faults"
+  fi
 
   reports=$(mktemp -d)
   if [ ${#scenarios[@]} = 0 ]; then
     # A run on real nodes has no page.
     # shellcheck disable=SC2153 # PAGES is an input.
-    [[ " ${args[*]:-} " == *" --live "* ]] || args+=(--html "$PAGES")
+    has_option --live || args+=(--html "$PAGES")
     [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
     # Without seeds, the default budget would not limit the test but prolong it.
     [ -z "${BUDGET:-}${SEEDS:-}" ] || args+=(--budget "${BUDGET:-5m}")
@@ -120,7 +148,7 @@ sweep() {
     # The scenarios in a folder can have any name.
     [ ${#scenarios[@]} = 1 ] || [ ! -d "$scenario" ] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
-    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "${BUDGET:-5m}" --github --sarif "$reports/$count.sarif" \
+    "$program" sweep --github --sarif "$reports/$count.sarif" \
       --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
     # The next sweep would replace this overview.
     if [ ${#scenarios[@]} -gt 1 ] && grep -qsx -e '<!--highwater:overview-->' -- "$pages/index.html"; then

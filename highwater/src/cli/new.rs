@@ -59,7 +59,9 @@ pub fn new(args: &NewArgs) -> Result<u8, String> {
         Ok(()) => {
             let file = quote_path(&args.file);
             out::plain(&format!(
-                "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n",
+                "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n\n\
+                 Then try every single fault in place of its steps. In CI, use --max-faults 2:\n\n  \
+                 highwater sweep {file} --max-faults 1 --fail-on-loss\n",
                 args.file.display()
             ));
             Ok(0)
@@ -145,7 +147,7 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
 
   // "always" must hold at every moment. A sweep fails if no run reaches "sometimes".
   "invariants": [
-    {{ "name": "enough copies", "always": {{ "topic": "orders", "isr_size": {{ "at_least": {in_sync} }} }} }},
+    {{ "name": "no order is lost", "always": {{ "client": "shop", "lost": 0 }} }},
     {{ "name": "a replica drops out", "sometimes": {{ "topic": "orders", "isr_size": {in_sync} }} }}
   ],
 

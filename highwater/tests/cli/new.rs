@@ -13,6 +13,16 @@ mod tests {
 
     #[test]
     #[ignore = "slow: cargo slow-tests"]
+    fn the_recommended_search_passes() {
+        let project = Project::with(&[]);
+        let printed = project.highwater("new my.json");
+        let search = printed.stdout.lines().last().unwrap().trim();
+        let fewer_plans = crate::sweeps::size(" --faults cut --repairs settled", "");
+        project.highwater(&format!("{search}{fewer_plans}")).assert(0, &["survives all"]);
+    }
+
+    #[test]
+    #[ignore = "slow: cargo slow-tests"]
     fn every_generated_scenario_passes() {
         for (brokers, controllers) in [(2, 1), (3, 1), (5, 3)] {
             for fault in faults() {
