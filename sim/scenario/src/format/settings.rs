@@ -26,6 +26,14 @@ use crate::{Client, Commit, Implementation, NodeDef, Scenario, node_config, pars
 /// The settings that can turn TLS on. It would hide the frames of any kind of node from the simulator.
 const PROTOCOL_SETTINGS: [&str; 2] = ["listener.security.protocol.map", "security.inter.broker.protocol"];
 
+/// The settings of topics that Apache Kafka has since 4.4, and the core lacks.
+const LATER_TOPIC_SETTINGS: [&str; 4] = [
+    "errors.deadletterqueue.group.enable",
+    "max.decompressed.message.bytes",
+    "remote.copy.lag.bytes",
+    "remote.copy.lag.ms",
+];
+
 /// The component that a `config` object configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConfigScope {
@@ -138,10 +146,12 @@ fn kafka_node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
 }
 
 fn topic(entry: &Entry, value: &str, implementation: Implementation) -> Result<(), Diagnostic> {
-    // A release that no longer has the setting refuses to create the topic.
-    if implementation == Implementation::Kafka && removed_setting_hint(&entry.key).is_some() {
+    let is_later = LATER_TOPIC_SETTINGS.contains(&entry.key.as_str());
+    // A release that lacks the setting refuses to create the topic.
+    if implementation == Implementation::Kafka && (is_later || removed_setting_hint(&entry.key).is_some()) {
         return Ok(());
     }
+    reject_if_ineffective(entry, is_later.then_some("it needs Apache Kafka 4.4")).map_err(suggest_kafka)?;
 
     topic_key(&entry.key).ok_or_else(|| unknown(entry, "topic", TOPIC_KEYS.iter().map(|k| k.name)))?;
     validate_topic(&entry.key, value).map_err(|message| entry.value.error(message))?;
