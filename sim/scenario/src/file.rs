@@ -462,6 +462,14 @@ impl Rebuild for Recipe {
         let all = [&self.overrides[..], changes].concat();
         Some(self.file.overridden_tree(self.variant.as_deref(), &all).ok()?.to_json())
     }
+
+    fn document(&self) -> Option<serde_json::Value> {
+        self.file.document(self.variant.as_deref(), &self.overrides).ok()
+    }
+
+    fn with_text(&self, text: String) -> Result<Scenario, String> {
+        self.file.with_text(text).and_then(|file| file.variant(None)).map_err(|error| error.to_string())
+    }
 }
 
 /// Removes the steps of other variants, and the `only` and `not_in` keys.
@@ -476,7 +484,7 @@ fn retain_variant_steps(steps: &mut serde_json::Value, variant: Option<&str>) {
         };
         let only = names(step.shift_remove("only"));
         let not_in = names(step.shift_remove("not_in"));
-        if let Some(inner) = step.get_mut("steps") {
+        if let Some(inner) = step.get_mut("repeat").and_then(|repeat| repeat.get_mut("steps")) {
             retain_variant_steps(inner, variant);
         }
         only.unwrap_or(true) && !not_in.unwrap_or(false)

@@ -14,13 +14,15 @@ pub mod explain;
 mod proof;
 pub mod sweep;
 
-pub mod audit;
 pub mod comparison;
 #[cfg(feature = "mutants")]
 pub mod hunt;
 pub mod matrix;
 pub mod shrink;
 
+pub mod plans;
+
+pub mod audit;
 pub mod explore;
 mod outage_trials;
 

@@ -25,6 +25,7 @@ mod ledger;
 pub(crate) mod liveness_probes;
 pub mod logs;
 mod messages;
+pub mod milestones;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
 mod missing_feature;
@@ -192,6 +193,8 @@ pub struct Observer {
     pub(crate) damage: DamageEvents,
     /// Recorded only if a script or the judge of recovery may need it.
     pub group_history: Option<Box<GroupHistory>>,
+    /// Recorded only for a search of plans.
+    pub milestones: Option<Box<milestones::Milestones>>,
     /// History for external checkers, if requested.
     export: Option<Box<Export>>,
     /// The output of programs, if requested.
@@ -243,6 +246,7 @@ impl Observer {
             changes: Default::default(),
             damage: DamageEvents::default(),
             group_history: None,
+            milestones: None,
             export: None,
             transcript: None,
             recorder: Recorder::default(),

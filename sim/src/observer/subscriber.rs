@@ -114,6 +114,7 @@ macro_rules! for_each_subscriber {
             $observer.recordings,
             $observer.session_log,
             $observer.group_history,
+            $observer.milestones,
             $observer.damage,
             $crate::observer::messages::MessageCounter {
                 outages: &mut $observer.outages,

@@ -1,19 +1,23 @@
-//! A copy of a run before its first fault. Experiments continue from it, since they are equal to the run until then.
+//! A run between two steps, from which several runs continue: experiments, and plans that begin with the same steps.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use reports::VerbKind;
-use scenario::Duration;
+use scenario::{Duration, Scenario, Step};
 use world::{Runtime, World};
 
 use super::environment::Environment;
+use super::environment::view::SimView;
 use super::experiment::Experiment;
 use super::handle::Handle;
-use super::{Outcome, RunError, RunOptions, ScenarioRunner};
+use super::script::NoScript;
+use super::{Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
 
 /// A run that has delivered more frames is not copied: its world may take much of the machine's memory.
 const MAX_FRAMES: u64 = 50_000;
+/// madsim would need a task for each process that is running already.
+const RUNTIME: Runtime = Runtime::Plain;
 
 /// A runner and its world between two steps.
 #[derive(Clone)]
@@ -41,6 +45,40 @@ impl CheckpointState {
 }
 
 impl Checkpoint {
+    /// Returns false if the scenario has a program or nodes of Apache Kafka. Its checkpoints can only be inspected.
+    pub fn can_continue(scenario: &Scenario) -> bool {
+        scenario.programs().next().is_none() && scenario.observed_nodes.is_none()
+    }
+
+    /// Starts a run, and takes `steps` in place of the scenario's own.
+    ///
+    /// Returns `None` if the run ends before that. A whole run with the same steps tells why.
+    pub fn after(scenario: &Scenario, options: &RunOptions, steps: &[Step]) -> Option<Checkpoint> {
+        let options = RunOptions { runtime: RUNTIME, ..options.clone() };
+        let (mut runner, world) = super::set_up(scenario, &options).ok()?;
+        runner.replace_remaining_steps(steps);
+        Checkpoint::after_remaining_steps(runner, world)
+    }
+
+    /// Returns a copy that has taken further steps, or `None` if the run ends in them.
+    pub fn extended(&self, steps: &[Step]) -> Option<Checkpoint> {
+        let (mut runner, world) = self.copy();
+        runner.replace_remaining_steps(steps);
+        Checkpoint::after_remaining_steps(runner, world)
+    }
+
+    /// Lets a copy take its last steps, with the same report as if it had run from the start.
+    pub fn run_to_end(&self, steps: &[Step]) -> Result<Outcome, RunError> {
+        let (mut runner, world) = self.copy();
+        runner.replace_remaining_steps(steps);
+        complete(runner, world)
+    }
+
+    pub fn inspect<T>(&self, read: impl FnOnce(&SimView<'_>) -> T) -> T {
+        let (runner, world) = &*self.0.lock().expect("reading a run does not panic");
+        read(&SimView { runner, world })
+    }
+
     /// Runs an experiment to its end or to `time_limit`, with the same report as if it had run from the start.
     ///
     /// Returns `None` if the experiment differs from the original run before this checkpoint.
@@ -50,7 +88,7 @@ impl Checkpoint {
         time_limit: Duration,
         handle: Option<Arc<Handle>>,
     ) -> Option<Result<Outcome, RunError>> {
-        let (mut runner, world) = self.0.lock().expect("cloning a run does not panic").clone();
+        let (mut runner, world) = self.copy();
         let changes_earlier_step = (0..runner.replay.log.steps.len()).any(|step| experiment.changes(step));
         let ends_earlier = time_limit.0 <= world.now().since(runner.observer.origin).0;
         if changes_earlier_step || ends_earlier {
@@ -63,11 +101,31 @@ impl Checkpoint {
         runner.time_limit = runner.scenario.limit;
         runner.replay.experiment = Some(experiment.clone());
         runner.handle = handle;
-
-        // madsim would need a task for each process that is running already.
-        let options = RunOptions { runtime: Runtime::Plain, ..RunOptions::of_seed(runner.seed) };
-        Some(super::complete(runner, world, &options))
+        Some(complete(runner, world))
     }
+
+    fn copy(&self) -> (ScenarioRunner, World) {
+        self.0.lock().expect("cloning a run does not panic").clone()
+    }
+
+    fn after_remaining_steps(mut runner: ScenarioRunner, world: World) -> Option<Checkpoint> {
+        let stepped = world::run_in(RUNTIME, world, async move |stage| -> Result<_, RunFailure> {
+            if !matches!(runner.checkpoint, CheckpointState::Resumed) {
+                runner.begin(stage).await?;
+                runner.checkpoint = CheckpointState::Resumed;
+            }
+            runner.run_steps(stage, &mut NoScript).await?;
+            Ok(runner)
+        });
+
+        let (world, runner) = stepped.ok()?;
+        Some(Checkpoint(Arc::new(Mutex::new((runner.ok()?, world)))))
+    }
+}
+
+fn complete(runner: ScenarioRunner, world: World) -> Result<Outcome, RunError> {
+    let options = RunOptions { runtime: RUNTIME, ..RunOptions::of_seed(runner.seed) };
+    super::complete(runner, world, &options)
 }
 
 impl fmt::Debug for Checkpoint {

@@ -82,6 +82,10 @@ pub struct RunOptions {
     pub max_film_frames: Option<u64>,
     /// Fills [`Outcome::checkpoint`].
     pub checkpoint: bool,
+    /// Records the [milestones](crate::observer::milestones), which a [`Checkpoint`] shows.
+    pub milestones: bool,
+    /// Prepares for intercepts that are not among the scenario's steps. It does not affect the result.
+    pub expects_intercepts: bool,
     /// Records a film that includes the bytes of all frames, for a packet capture.
     pub frame_bytes: bool,
     /// Fills [`Outcome::census`].
@@ -213,6 +217,12 @@ pub enum RunError {
 ///
 /// Runs share no state, so several threads may call this at once.
 pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
+    let (runner, world) = set_up(scenario, options)?;
+    complete(runner, world, options)
+}
+
+/// Builds a runner and a world in which nothing has started.
+fn set_up(scenario: &Scenario, options: &RunOptions) -> Result<(ScenarioRunner, World), RunError> {
     let mut scenario = drawn(scenario, options)?;
     scenario.check_programs_allowed()?;
     environment::releases::check(&scenario, &scenario.steps)?;
@@ -229,7 +239,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     if options.trace {
         world.start_trace();
     }
-    complete(runner, world, options)
+    Ok((runner, world))
 }
 
 /// Takes a runner and its world to the end of the scenario.

@@ -101,6 +101,7 @@ pub struct ScenarioRunner {
     /// The expectation that has not come true in time, if it has ended the run.
     pub(super) late_expectation: Option<Box<LateExpectation>>,
     pub(super) takes_census: bool,
+    pub(super) expects_intercepts: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
     /// The processes behind each name that `as`, `repeat` or a background command defined.
@@ -194,6 +195,7 @@ impl ScenarioRunner {
             explained: None,
             late_expectation: None,
             takes_census: false,
+            expects_intercepts: false,
             seed,
             rng: derive(seed, "steps"),
             aliases: SortedMap::new(),
@@ -223,6 +225,7 @@ impl ScenarioRunner {
         runner.draws_for_kafka = options.draws_for_kafka || runner.scenario.distribution().is_some();
         runner.invariants.add_closures(&options.invariants);
         runner.takes_census = options.census;
+        runner.expects_intercepts = options.expects_intercepts;
         runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
         runner.observer.start_recordings(options.recordings.clone());
@@ -237,6 +240,9 @@ impl ScenarioRunner {
             let builder = runner.observer.recorder.start(options.frame_bytes);
             builder.set_scenario(&runner.scenario);
             builder.max_frames = options.max_film_frames;
+        }
+        if options.milestones {
+            runner.observer.milestones = Some(Box::default());
         }
         if options.checkpoint {
             runner.checkpoint = CheckpointState::Wanted;
@@ -256,6 +262,13 @@ impl ScenarioRunner {
             step,
             bindings: Vec::new(),
         });
+    }
+
+    /// Replaces the steps that have not begun.
+    pub(super) fn replace_remaining_steps(&mut self, steps: &[Step]) {
+        let plan = Arc::make_mut(&mut self.plan);
+        plan.truncate(self.next_step);
+        expand_repeats(steps, (&[], ""), &[], plan);
     }
 
     /// Returns true if a report is made of a step that does not hold, and not only a comparison with another run.
@@ -345,7 +358,7 @@ impl ScenarioRunner {
         }
     }
 
-    async fn run_steps<E: Environment>(
+    pub(super) async fn run_steps<E: Environment>(
         &mut self,
         env: &mut E,
         script: &mut dyn Script<E::Probe>,

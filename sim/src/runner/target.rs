@@ -2,6 +2,7 @@
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
+use broker_core::raft::METADATA_TOPIC;
 use scenario::{Client, ClusterId, NodeDef, Target};
 use world::ProcId;
 
@@ -60,6 +61,10 @@ impl ScenarioRunner {
                 ..0 => return Err(TargetError::NoLeader(topic.clone(), *partition)),
                 leader => self.broker_name(self.scenario.split_name(topic).0, leader)?,
             },
+            Target::FollowerOf(topic, 0) if self.scenario.split_name(topic).1 == METADATA_TOPIC => {
+                let standby = self.standby_controller(probe, self.scenario.split_name(topic).0);
+                standby.ok_or_else(|| TargetError::NoFollower(topic.clone(), 0))?
+            }
             Target::FollowerOf(topic, partition) => {
                 let state = self.partition_state(topic, *partition)?;
                 let follower = state.replicas.iter().find(|replica| **replica != state.leader);
@@ -176,6 +181,16 @@ impl ScenarioRunner {
             own.is_some_and(|own| own == rack || cluster.qualify(own) == rack)
         };
         self.scenario.clients.iter().filter(is_inside).flat_map(Client::processes).collect()
+    }
+
+    /// Returns the first controller that runs and is not the active one.
+    fn standby_controller(&self, probe: &impl ClusterProbe, cluster: ClusterId) -> Option<String> {
+        let scenario = self.scenario_of(cluster);
+        let active = probe.active_controller(scenario);
+        let runs = |name: &str| probe.process(name).is_some_and(|proc| probe.is_alive(proc));
+
+        let mut names = scenario.cluster.nodes.iter().filter(|node| node.controller).map(|node| &node.name);
+        names.find(|name| runs(name) && Some(*name) != active.as_ref()).cloned()
     }
 
     fn broker_name(&self, cluster: ClusterId, id: i32) -> Result<String, TargetError> {

@@ -69,7 +69,8 @@ const REF: Object = Object {
         opt(
             "follower_of",
             Schema::Text,
-            "A follower of a partition: the first replica in its assignment that is not the leader.",
+            "A follower of a partition: the first replica in its assignment that is not the leader. For \
+             `__cluster_metadata-0`, it is the first running controller that is not the active one.",
         ),
         opt("coordinator_of", Schema::Text, "The coordinator of a consumer group or a transactional id."),
         opt(

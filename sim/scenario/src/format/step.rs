@@ -235,7 +235,7 @@ fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
 }
 
 /// Parses a step from JSON in the context of a loaded scenario. Chaos uses this to turn generated faults into
-/// steps. `defined` names the snapshots and the intercepts of its earlier steps.
+/// steps. `defined` names the snapshots, the intercepts and the aliases of its earlier steps.
 pub fn parse_step(
     scenario: &Scenario,
     index: usize,
@@ -249,5 +249,6 @@ pub fn parse_step(
     let mut names = Names::new(scenario.clusters(), topics, &scenario.clients, &text, &[]);
     names.snapshots.clone_from(defined);
     names.intercepts.clone_from(defined);
+    names.aliases.clone_from(defined);
     step(index, &tree, &mut names, None)
 }

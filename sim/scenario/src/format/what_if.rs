@@ -36,6 +36,8 @@ impl SetAside {
 pub(crate) trait Rebuild: Send + Sync {
     fn scenario(&self, changes: &[String]) -> Result<Scenario, String>;
     fn json(&self, changes: &[String]) -> Option<serde_json::Value>;
+    fn document(&self) -> Option<serde_json::Value>;
+    fn with_text(&self, text: String) -> Result<Scenario, String>;
 }
 
 /// Builds a scenario again with changes. It is no part of the scenario's meaning, so all sources are equal.
@@ -58,12 +60,29 @@ impl Scenario {
     /// Builds the scenario from its file again, with the arguments of `--what-if` after its own overrides. It keeps what
     /// the caller has supplied: programs, nodes and functions. An error is rendered for the user.
     pub fn with_changes(&self, changes: &[String]) -> Result<Scenario, String> {
-        let source = self.source.0.as_ref().ok_or("error: this scenario has no file to change")?;
+        self.rebuilt(|source| source.scenario(changes))
+    }
+
+    /// Like [`with_changes`](Self::with_changes), but with another text in place of the file's.
+    pub fn with_text(&self, text: String) -> Result<Scenario, String> {
+        self.rebuilt(|source| source.with_text(text))
+    }
+
+    /// Returns the JSON of a file that needs no variant and no override to be this scenario.
+    pub fn document(&self) -> Option<serde_json::Value> {
+        self.source.0.as_ref()?.document()
+    }
+
+    fn rebuilt(
+        &self,
+        build: impl FnOnce(&dyn Rebuild) -> Result<Scenario, String>,
+    ) -> Result<Scenario, String> {
+        let source = self.source.0.as_deref().ok_or("error: this scenario has no file to change")?;
         Ok(Scenario {
             program_host: self.program_host.clone(),
             observed_nodes: self.observed_nodes.clone(),
             functions: self.functions.clone(),
-            ..source.scenario(changes)?
+            ..build(source)?
         })
     }
 

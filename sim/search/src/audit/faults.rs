@@ -1,11 +1,11 @@
 //! The faults of an audit, as steps of a scenario.
 
-use std::collections::BTreeMap;
-
 use scenario::{Duration, Scenario};
 use serde_json::{Value, json};
 
 use crate::audit::settings;
+use crate::plans::FaultKind;
+use crate::plans::fault::{self, Zone, wait_for};
 use crate::remedy::replicas;
 
 /// How long a node is away when it is restarted, with its disk or with a new one.
@@ -30,8 +30,8 @@ pub const CLIENT_TIMEOUTS: Duration = Duration((2 * REQUEST_TIMEOUT_S + SETUP_TI
 pub enum Fault {
     /// A node is killed, and stays away for longer than an outage may last.
     NodeDies(String),
-    /// All nodes of a zone are killed for that long. `is_rack` is true if `broker.rack` names the zone.
-    ZoneDies { is_rack: bool, zone: String, nodes: Vec<String> },
+    /// All nodes of a zone are killed for that long.
+    ZoneDies(Zone),
     /// A broker falls silent, and loses what it had not flushed.
     PowerIsLost(String),
     /// A node is killed and returns with an empty disk.
@@ -48,13 +48,12 @@ impl Fault {
     /// Returns the faults that a cluster can have.
     pub fn all(scenario: &Scenario) -> Vec<Fault> {
         let nodes = running(scenario);
-        let mut all: Vec<Fault> = nodes.iter().map(|node| Fault::NodeDies(node.name.clone())).collect();
-        all.extend(Fault::of_zones(scenario));
-        all.extend(nodes.iter().map(|node| Fault::DiskIsLost(node.name.clone())));
+        let kinds = [FaultKind::Kill, FaultKind::Rack, FaultKind::Wipe];
+        let mut all = kinds.map(|kind| Fault::select(kind, scenario, &nodes)).concat();
         all.push(Fault::RollingRestart);
         // The deaths show what depends on which broker, so one is enough to show what silence and lost writes add.
-        let first_broker = nodes.iter().find(|node| node.broker);
-        all.extend(first_broker.map(|node| Fault::PowerIsLost(node.name.clone())));
+        let first_broker = nodes.iter().copied().find(|node| node.broker);
+        all.extend(Fault::select(FaultKind::PowerOff, scenario, first_broker.as_slice()));
         let ephemeral: Vec<String> =
             nodes.iter().filter(|node| node.is_ephemeral).map(|node| node.name.clone()).collect();
         all.extend((!ephemeral.is_empty()).then_some(Fault::PodsAreReplaced(ephemeral)));
@@ -71,26 +70,29 @@ impl Fault {
     }
 
     pub(super) fn of_zones(scenario: &Scenario) -> Vec<Fault> {
-        let cluster = &scenario.cluster;
-        let mut zones: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for node in running(scenario) {
-            cluster.zone_of(node).into_iter().for_each(|zone| zones.entry(zone).or_default().push(node));
-        }
-        // The loss of the only zone is the loss of the cluster, and a zone of one node is that node.
-        zones.retain(|_, members| members.len() > 1 && members.len() < running(scenario).len());
-        let fault = |(zone, members): (&str, Vec<&scenario::NodeDef>)| Fault::ZoneDies {
-            is_rack: members.iter().any(|node| cluster.rack_of(node) == Some(zone)),
-            zone: zone.to_owned(),
-            nodes: members.iter().map(|node| node.name.clone()).collect(),
+        Fault::select(FaultKind::Rack, scenario, &running(scenario))
+    }
+
+    /// Returns those faults of a kind that the audit tries, from the list that plans use.
+    fn select(kind: FaultKind, scenario: &Scenario, nodes: &[&scenario::NodeDef]) -> Vec<Fault> {
+        let audited = |fault: fault::Fault| match fault {
+            fault::Fault::Kill(node) => Some(Fault::NodeDies(node)),
+            fault::Fault::PowerOff(node) => Some(Fault::PowerIsLost(node)),
+            fault::Fault::Wipe(node) => Some(Fault::DiskIsLost(node)),
+            // The loss of the only zone is the loss of the cluster, and a zone of one node is that node.
+            fault::Fault::Rack(zone) if (2..nodes.len()).contains(&zone.nodes.len()) => {
+                Some(Fault::ZoneDies(zone))
+            }
+            _ => None,
         };
-        zones.into_iter().map(fault).collect()
+        fault::Fault::all(kind, scenario, nodes).into_iter().filter_map(audited).collect()
     }
 
     /// Returns the name for the command line.
     pub fn name(&self) -> String {
         match self {
             Fault::NodeDies(node) => format!("kill-{node}"),
-            Fault::ZoneDies { is_rack, zone, .. } => format!("kill-{}-{zone}", noun(*is_rack)),
+            Fault::ZoneDies(zone) => format!("kill-{}-{}", zone.noun(), zone.name),
             Fault::PowerIsLost(node) => format!("power-off-{node}"),
             Fault::DiskIsLost(node) => format!("wipe-{node}"),
             Fault::RollingRestart => "rolling-restart".to_owned(),
@@ -103,7 +105,7 @@ impl Fault {
     pub fn description(&self) -> String {
         match self {
             Fault::NodeDies(node) => format!("{node} dies"),
-            Fault::ZoneDies { is_rack, zone, .. } => format!("{} {zone} dies", noun(*is_rack)),
+            Fault::ZoneDies(zone) => format!("{} {} dies", zone.noun(), zone.name),
             Fault::PowerIsLost(node) => format!("{node} loses power"),
             Fault::DiskIsLost(node) => format!("{node} loses its disk"),
             Fault::RollingRestart => "the nodes are restarted in turn".to_owned(),
@@ -127,7 +129,7 @@ impl Fault {
     pub(super) fn dead_nodes(&self) -> &[String] {
         match self {
             Fault::NodeDies(node) => std::slice::from_ref(node),
-            Fault::ZoneDies { nodes, .. } => nodes,
+            Fault::ZoneDies(zone) => &zone.nodes,
             _ => &[],
         }
     }
@@ -140,19 +142,19 @@ impl Fault {
         let then_start =
             |steps: Vec<Value>, nodes: &[String]| [steps, start(nodes, scenario, &share)].concat();
         match self {
-            Fault::NodeDies(_) | Fault::ZoneDies { .. } => {
+            Fault::NodeDies(_) | Fault::ZoneDies(_) => {
                 let kill = vec![json!({ "kill": self.dead_nodes() }), wait(max_outage)];
                 then_start([kill, checks, vec![wait(max_outage)]].concat(), self.dead_nodes())
             }
             Fault::PowerIsLost(node) => {
                 let away = Duration(CLIENT_TIMEOUTS.0 + max_outage.0 + max_outage.0 / 5);
                 then_start(
-                    vec![json!({ "power_off": node, "unsynced": "lost" }), wait(away)],
+                    [fault::Fault::PowerOff(node.clone()).steps(&json!(node)), vec![wait(away)]].concat(),
                     std::slice::from_ref(node),
                 )
             }
             Fault::DiskIsLost(node) => then_start(
-                vec![json!({ "kill": node }), json!({ "wipe": node }), pause],
+                [fault::Fault::Wipe(node.clone()).steps(&json!(node)), vec![pause]].concat(),
                 std::slice::from_ref(node),
             ),
             Fault::RollingRestart => {
@@ -189,18 +191,9 @@ impl Fault {
     }
 }
 
-fn noun(is_rack: bool) -> &'static str {
-    if is_rack { "rack" } else { "zone" }
-}
-
 /// Returns the nodes that run in an audit, which starts no further ones.
 fn running(scenario: &Scenario) -> Vec<&scenario::NodeDef> {
     scenario.cluster.nodes.iter().filter(|node| !node.starts_later).collect()
-}
-
-/// Returns a step that waits for a condition, but does not end the run without it.
-pub(super) fn wait_for(condition: Value, within: &str) -> Value {
-    json!({ "expect": condition, "within": within, "optional": true })
 }
 
 /// Returns the steps that start nodes, and wait up to `catch_up` for each topic to have its full ISRs.

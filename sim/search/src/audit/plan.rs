@@ -7,12 +7,13 @@ use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use scenario::{ClientKind, Duration, LoadError, Scenario, ScenarioFile, SettingOwner, Topic};
 use serde_json::{Value, json};
 
-use crate::audit::faults::{Fault, wait_for};
+use crate::audit::faults::Fault;
 use crate::audit::probes::{DefaultTopic, Probe, transaction_log_partitions, transaction_topics};
 use crate::audit::results::Subject;
 use crate::audit::settings::is_internal;
 use crate::audit::traffic::{TRANSACTIONAL, Traffic, reader, transactional_clients, writer};
 use crate::audit::{document, settings};
+use crate::plans::fault::{Zone, wait_for};
 use crate::remedy::{Change, replicas};
 
 /// The group that reads all topics if the scenario has none.
@@ -125,7 +126,7 @@ impl Audit {
         let default_topic =
             DefaultTopic::of(&scenario, &self.probes).filter(|_| self.default_topic.is_some());
         let mut changed = Audit::of(scenario, base, self.probes.clone(), default_topic, self.max_outage);
-        let is_of_zone = |fault: &Fault| matches!(fault, Fault::ZoneDies { .. });
+        let is_of_zone = |fault: &Fault| matches!(fault, Fault::ZoneDies(_));
         changed.faults = faults.iter().copied().filter(|fault| !is_of_zone(fault)).cloned().collect();
         if faults.iter().any(|fault| is_of_zone(fault)) {
             changed.faults.extend(changed.faults_of_changed_zones());
@@ -140,11 +141,11 @@ impl Audit {
         for node in cluster.nodes.iter().filter(|node| !node.starts_later) {
             let is_covered = all.iter().any(|fault| fault.dead_nodes().contains(&node.name));
             if let Some(zone) = cluster.zone_of(node).filter(|_| !is_covered) {
-                all.push(Fault::ZoneDies {
+                all.push(Fault::ZoneDies(Zone {
                     is_rack: false,
-                    zone: zone.to_owned(),
+                    name: zone.to_owned(),
                     nodes: vec![node.name.clone()],
-                });
+                }));
             }
         }
         all

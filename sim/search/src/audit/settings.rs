@@ -1,9 +1,10 @@
 //! The settings that are in effect in a cluster, given the role on which its release reads each.
 
 use broker_core::config::node_key;
-use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use broker_core::coordinator::TRANSACTION_TOPIC;
 use scenario::{NodeDef, Scenario};
 
+pub(crate) use crate::plans::is_internal;
 use crate::remedy::MIN_ISR;
 
 pub const UNCLEAN: &str = "unclean.leader.election.enable";
@@ -64,9 +65,4 @@ pub fn allows_unclean(scenario: &Scenario, topic: &str) -> bool {
         Some(value) => value.eq_ignore_ascii_case("true"),
         None => is_on_anywhere(scenario, Role::Controller, UNCLEAN),
     }
-}
-
-/// Returns true for a topic to which no client may write.
-pub fn is_internal(topic: &str) -> bool {
-    [GROUP_TOPIC, TRANSACTION_TOPIC].contains(&topic)
 }

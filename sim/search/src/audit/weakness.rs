@@ -56,7 +56,7 @@ impl Weakness {
         match (self, fault) {
             (Weakness::EphemeralStorage, _) => matches!(fault, Fault::PodsAreReplaced(_)),
             (Weakness::UncleanElections { .. }, _) => matches!(fault, Fault::UncleanElection(_)),
-            (Weakness::Zones, _) => matches!(fault, Fault::ZoneDies { .. }),
+            (Weakness::Zones, _) => matches!(fault, Fault::ZoneDies(_)),
             (_, fault) => !matches!(fault, Fault::PodsAreReplaced(_) | Fault::UncleanElection(_)),
         }
     }

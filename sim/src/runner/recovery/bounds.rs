@@ -120,6 +120,25 @@ impl<'a> LivenessBounds<'a> {
         from_millis(self.quorum_ms() + request_ms + uptime.as_millis().min(MAX_REGISTRATION_BACKOFF_MS))
     }
 
+    /// Returns the time after which nodes and clients have noticed a fault, and have acted on it.
+    pub fn until_settled(&self) -> Duration {
+        let session = self.node_setting("broker.session.timeout.ms");
+        let election = self.node_setting("controller.quorum.fetch.timeout.ms")
+            + self.node_setting("controller.quorum.election.timeout.ms");
+        let failover = election + session + self.node_setting("broker.heartbeat.interval.ms");
+
+        // A leader looks for lagging followers twice in `replica.lag.time.max.ms`.
+        let isr_shrink = self.node_setting("replica.lag.time.max.ms") * 3 / 2;
+        let is_consumer = |client: &Client| matches!(client.kind.declared(), ClientKind::Consumer { .. });
+        let is_transactional = |client: &Client| matches!(client.kind, ClientKind::Transactional { .. });
+        let member = self.longest(is_consumer, "session.timeout.ms");
+        let transaction = self.longest(is_transactional, "transaction.timeout.ms");
+
+        // A sleeping sender notices a lost request only after up to twice the timeout.
+        let request = 2 * self.longest(|_| true, "request.timeout.ms");
+        from_millis(request.max(failover + isr_shrink.max(member).max(transaction)))
+    }
+
     /// Returns the deadline for a producer's next acknowledgement. Earlier messages may have to time out
     /// first.
     ///

@@ -44,7 +44,8 @@ impl ScenarioRunner {
         {
             stage.world_mut().start_capture(reel.keeps_bytes);
         }
-        if let Some(stage) = env.simulator().filter(|_| super::uses_intercepts(&scenario)) {
+        let needs_intercepts = self.expects_intercepts || super::uses_intercepts(&scenario);
+        if let Some(stage) = env.simulator().filter(|_| needs_intercepts) {
             stage.world_mut().enable_intercepts();
         }
         if let Some(stage) = env.simulator().filter(|_| self.takes_census) {

@@ -1,0 +1,39 @@
+//! The reasons why a scenario cannot be searched.
+
+use scenario::Duration;
+use sim::runner::RunError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum SearchError {
+    #[error(
+        "error: plans have faults for one cluster, and this scenario has several\n  = help: sweep it with a chaos step, and without --max-faults"
+    )]
+    SeveralClusters,
+    #[error(
+        "error: no message is written {when}, so no plan could lose one\n  = help: add a producer that runs from the \
+         start, has no \"count\", and gets a message acknowledged at least every {interval}"
+    )]
+    NoTraffic { when: &'static str, interval: Duration },
+    #[error(
+        "error: this scenario has no target for these kinds of faults: {0}\n  = help: choose others with --faults"
+    )]
+    NoTarget(String),
+    /// The text is a rendered diagnostic.
+    #[error(
+        "{0}\n  = note: this is the scenario without the steps that plans replace\n  = help: remove what depends on \
+         those steps, or put a chaos step where the plans should go"
+    )]
+    Invalid(String),
+    #[error(
+        "error: a plan cannot have the step {step}: {reason}\n  = help: leave its kind out of --faults or --moments"
+    )]
+    Step { step: String, reason: String },
+    #[error("error: {0}")]
+    Run(Box<RunError>),
+}
+
+impl From<RunError> for SearchError {
+    fn from(error: RunError) -> SearchError {
+        SearchError::Run(Box::new(error))
+    }
+}
