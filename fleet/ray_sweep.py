@@ -2,6 +2,7 @@
 """Distributes the shards of a `highwater sweep` or `highwater test` over a Ray cluster and merges the results.
 
     ray_sweep.py scenarios/labs/kill-broker-1.json --seeds 1..10000 --shards 100 --address auto --out sweep-1
+    ray_sweep.py orders.json --max-faults 3 --address auto -- --fail-on-loss
     ray_sweep.py --test --budget 10m --files . --address auto -- --from orders --to invoices -- python3 billing.py
 
 Each shard is one call of `highwater` with `--shard I/N --jsonl FILE`. A shard whose machine fails is retried on another
@@ -180,7 +181,7 @@ def walk(path: pathlib.Path, out: pathlib.Path) -> Iterator[pathlib.Path]:
     yield path
     if path.is_dir() and not path.is_symlink():
         for child in sorted(path.iterdir()):
-            is_saved_run = child.match("*-seed-*.json") or child.match("*-seed-*.log")
+            is_saved_run = any(map(child.match, ("*-seed-*.json", "*-seed-*.log", "*-plan-[0-9]*.json")))
             is_result = child == out or is_saved_run or (child.is_dir() and any(child.glob(RECORD.format("*"))))
             if child.name != ".git" and not is_result:
                 yield from walk(child, out)
@@ -242,8 +243,9 @@ def arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("scenario", nargs="?", help="a scenario file, or the name of one that comes with Highwater")
     parser.add_argument("--test", action="store_true", help="run `highwater test` instead of a scenario")
     parser.add_argument("--seeds", help="seeds and ranges, such as 1..500 or 5,8,20..30")
+    parser.add_argument("--max-faults", metavar="N", help="try every plan of up to N faults; --seeds is then optional")
     parser.add_argument("--budget", metavar="TIME", help="with --test: the time for which each shard searches")
-    parser.add_argument("--shards", type=int, default=0, metavar="N", help="default: four per core; with --test, one")
+    parser.add_argument("--shards", type=int, default=0, metavar="N", help="default: four per core; one for a test or plans")
     parser.add_argument("--files", action="append", default=[], metavar="PATH", help="send this file or folder; may be repeated")
     parser.add_argument("--work-dir", default="/tmp", metavar="DIR", help="where each machine keeps the files (default: /tmp)")
     parser.add_argument(
@@ -259,10 +261,13 @@ def arguments(words: list[str]) -> argparse.Namespace:
     options, args.program = split(passed[1:])
     if args.test and args.scenario:
         parser.error("--test takes no scenario: put its options after --, and the program's command after another --")
+    if args.max_faults:
+        options += ["--max-faults", args.max_faults]
+    args.has_plans = any(word.partition("=")[0] == "--max-faults" for word in options)
     if not args.test:
         args.scenario = args.scenario or (options.pop(0) if options and not options[0].startswith("-") else None)
-        if not args.scenario or not args.seeds or args.budget or args.program:
-            parser.error("a sweep needs a scenario and --seeds; --budget and a program's command need --test")
+        if not args.scenario or not (args.seeds or args.has_plans) or args.budget or args.program:
+            parser.error("a sweep needs a scenario and --seeds or --max-faults; --budget and a program's command need --test")
     if args.shards < 0:
         parser.error("--shards must be positive")
     args.options = [
@@ -309,8 +314,9 @@ def record(job: Job, file: pathlib.Path, has_results: bool) -> None:
 def distribute(args: argparse.Namespace, job: Job) -> list[str]:
     """Runs the missing shards, retrying lost ones. Returns the paths of all result files."""
     cores = max(int(ray.cluster_resources().get("CPU", 1)), 1)
-    # A search learns from its earlier runs, and each shard takes the whole budget.
-    parts = args.shards or (cores if args.test else 4 * cores)
+    # A search learns from its earlier runs, and each shard takes the whole budget. Each shard of plans repeats the
+    # runs from which the plans branch.
+    parts = args.shards or (cores if args.test or args.has_plans else 4 * cores)
     files = {index: args.out / f"part-{index:05}-of-{parts:05}.jsonl" for index in range(1, parts + 1)}
     queue = collections.deque(index for index, file in files.items() if not file.exists())
     record(job, args.out / RECORD.format(parts), has_results=len(queue) < parts)

@@ -107,6 +107,22 @@ def a_sweep_gets_its_values_and_resumes_only_if_nothing_has_changed(place: Place
     place.sweeps_as_one_machine("../mine.json", "--out", "other", "--files", "..")
 
 
+def plans_get_the_answers_of_one_machine(place: Place) -> None:
+    place.write("mine.json", json.dumps(WITH_VALUES))
+    place.write("data/values.txt", "first {message}\n")
+    options = ["--faults", "kill,wipe", "--fail-on-loss"]
+    words = ["mine.json", "--max-faults", "1", "--files", ".", "--", *options]
+    done = place.fleet(*words)
+    assert list(place.cwd.glob("mine-plan-*.json")), done.stderr
+
+    serial = place.run(place.binary, "sweep", "mine.json", "--max-faults", "1", "--json", *options)
+    assert done.returncode == serial.returncode == 3, done.stderr
+    for key in ("digest", "answers"):
+        assert json.loads(done.stdout)[key] == json.loads(serial.stdout)[key], key
+    # The counter-examples that the merge has written are no change.
+    assert "2 of 2 parts are there already" in place.fleet(*words).stderr
+
+
 def a_test_runs_its_program_in_one_folder_on_all_machines(place: Place) -> None:
     place.binary = place.root / "fake"
     place.write(str(place.binary), f"#!{sys.executable}{FAKE}", 0o755)
@@ -180,6 +196,7 @@ def main() -> None:
     for test in (
         relative_and_absolute_paths_leave_no_file_behind,
         a_sweep_gets_its_values_and_resumes_only_if_nothing_has_changed,
+        plans_get_the_answers_of_one_machine,
         a_test_runs_its_program_in_one_folder_on_all_machines,
         shards_find_apache_kafka_and_get_its_added_jars,
         what_cannot_be_sent_is_refused,

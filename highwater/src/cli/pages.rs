@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use reports::ci::{Outcome, Suite};
 use reports::{Proof, RunReport, outage};
+use scenario::Scenario;
 use search::sweep::plan::Plan;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
@@ -20,7 +21,7 @@ pub struct Page {
     pub seed: u64,
     pub case: usize,
     /// The command that reproduces the run, which also identifies it in reports.
-    reproduce: String,
+    pub reproduce: String,
     /// The path of the page, or the reason why there is none.
     pub file: Result<PathBuf, String>,
     /// Paragraphs on why the run failed.
@@ -54,24 +55,44 @@ pub fn write(
         let applied = changes.apply(&input.file, case.variant.as_deref(), &set);
         let (scenario, set) = applied.map_err(|error| error.to_string())?;
         let reproduce = plan.reproduce(seed, index);
+        PageRun { scenario: &scenario, text: &input.file.text, set: &set, seed, case: index, reproduce }
+            .write(dir.join(name))
+    };
+    totals.by_scenario(plan).into_iter().flat_map(|(_, own)| own.failures.examples(limit)).map(page).collect()
+}
+
+/// A run that gets a page.
+pub struct PageRun<'a> {
+    pub scenario: &'a Scenario,
+    /// The text of the scenario's file, and the overrides that were applied to it.
+    pub text: &'a str,
+    pub set: &'a [String],
+    pub seed: u64,
+    pub case: usize,
+    pub reproduce: String,
+}
+
+impl PageRun<'_> {
+    /// Repeats the run with a film, finds its causes, and writes the page.
+    pub fn write(self, path: PathBuf) -> Result<Page, String> {
+        let PageRun { scenario, text, set, seed, case, reproduce } = self;
         let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
         let run_error = |error: RunError| format!("error: seed {seed}: {error}");
         let mut cause = Vec::new();
-        let file = match runner::run(&scenario, &options) {
+        let file = match runner::run(scenario, &options) {
             Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
             Err(error) => return Err(run_error(error)),
             Ok(mut outcome) => {
-                search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)
+                search::investigate(scenario, &options, &mut outcome, search::Effort::Causes)
                     .map_err(run_error)?;
                 cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
-                let path = super::files::portable_path(dir.join(name));
-                film::save(&path, render_page(&scenario, &input.file.text, &set, &mut outcome)?.as_bytes())?;
+                let path = super::files::portable_path(path);
+                film::save(&path, render_page(scenario, text, set, &mut outcome)?.as_bytes())?;
                 Ok(path)
             }
         };
-        Ok(Page { seed, case: index, reproduce, file, cause })
-    };
-    totals.by_scenario(plan).into_iter().flat_map(|(_, own)| own.failures.examples(limit)).map(page).collect()
+        Ok(Page { seed, case, reproduce, file, cause })
+    }
 }
 
 /// Explains the finding that is not allowed, or else the outage during which the run failed.
@@ -91,13 +112,9 @@ fn describe_cause(report: &RunReport, mismatch: Option<&Mismatch>) -> Vec<String
 /// Returns a file name such as `orders-seed-17.html`, with the name of the case if its scenario has several.
 fn name(plan: &Plan, seed: u64, index: usize, taken: &mut SortedSet<String>) -> String {
     let case = &plan.cases[index];
-    let plain = |text: &str| {
-        let chars = text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' });
-        chars.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
-    };
-    let mut name = format!("{}-seed-{seed}", plain(&case.scenario.name));
+    let mut name = format!("{}-seed-{seed}", plain_name(&case.scenario.name));
     if plan.cases.iter().filter(|other| other.member == case.member).count() > 1 {
-        name.extend(["-", &plain(&case.name())]);
+        name.extend(["-", &plain_name(&case.name())]);
         name.truncate(120);
     }
     if !taken.insert(name.clone()) {
@@ -105,6 +122,12 @@ fn name(plan: &Plan, seed: u64, index: usize, taken: &mut SortedSet<String>) -> 
         taken.insert(name.clone());
     }
     name + ".html"
+}
+
+/// Returns a text as ASCII words with hyphens between them, for the name of a file.
+pub fn plain_name(text: &str) -> String {
+    let chars = text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' });
+    chars.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
 }
 
 impl Page {

@@ -133,7 +133,7 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<Input>, Plan), Ref
     let named: Vec<String> = args.scenarios.iter().map(|path| path.display().to_string()).collect();
     let plan = Plan {
         scenario: named.join(" "),
-        seeds: args.seeds.or_default(),
+        seeds: args.seeds.or_seed(args.plans.max_faults.and(Some(1))).or_default(),
         cases,
         shard: args.shard.or_whole(),
         fingerprint: if is_single { fingerprint(args, &files[0]) } else { String::new() },
@@ -145,7 +145,8 @@ pub fn load(args: &SweepArgs, inputs: &Inputs) -> Result<(Vec<Input>, Plan), Ref
 fn fingerprint(args: &SweepArgs, input: &Input) -> String {
     let changes = &args.changes;
     let overrides = changes.with_loss_rule(&input.overrides(&changes.edits.overrides));
-    input.file.fingerprint(&[overrides, changes.edits.mutants.clone()].concat())
+    let plans = Vec::from_iter(args.plans.identity());
+    input.file.fingerprint(&[overrides, changes.edits.mutants.clone(), plans].concat())
 }
 
 /// Returns the variants of a scenario, or the one of a record, each with each cell of the matrix.
@@ -169,7 +170,8 @@ fn cases_of(args: &SweepArgs, input: &Input) -> Result<Vec<Case>, Error> {
 
     let mut cases = plan::cases(&variants, &changes.edits.overrides, &args.matrix, &arguments, apply)?;
     for case in &mut cases {
-        case.recorded_failure = input.failure();
+        // Plans replace the faults that have led to the recorded failure.
+        case.recorded_failure = input.failure().filter(|_| args.plans.max_faults.is_none());
         case.is_saved_failure = input.saved_failure().is_some();
     }
 

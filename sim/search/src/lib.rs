@@ -25,6 +25,7 @@ pub mod plans;
 pub mod audit;
 pub mod explore;
 mod outage_trials;
+pub mod survival;
 
 mod investigate;
 pub mod stacks;

@@ -250,7 +250,7 @@ impl Series {
 }
 
 /// Writes a time in the largest unit of which it has two. Returns `None` below two minutes.
-fn rough_time(seconds: f64) -> Option<String> {
+pub(super) fn rough_time(seconds: f64) -> Option<String> {
     let units = [(86_400.0, "day"), (3600.0, "hour"), (60.0, "minute")];
     let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2.0 * length)?;
     Some(counted((seconds / length).round() as u64, unit))

@@ -7,7 +7,7 @@ use clap::Command;
 const COMMON_OPTIONS: &[(&str, &[&str])] = &[
     ("run", &["seed", "variant", "set", "what-if", "fail-on-loss", "html", "record", "json", "verbose", "quiet"]),
     ("replay", &["what-if", "allow-programs", "html", "json", "verbose", "quiet"]),
-    ("sweep", &["seeds", "jobs", "budget", "until-violation", "variant", "set", "fail-on-loss", "html", "junit", "json"]),
+    ("sweep", &["max-faults", "seeds", "jobs", "budget", "until-violation", "variant", "set", "fail-on-loss", "html", "junit", "json"]),
     ("shrink", &["seed", "variant", "set", "fail-on-loss", "violation", "out", "budget"]),
     ("test", &["from", "to", "guarantee", "value", "env", "instances", "with", "skip", "seeds", "budget", "html", "junit"]),
     ("audit", &["cluster", "max-outage", "skip", "replay", "set", "budget", "html", "json"]),

@@ -94,6 +94,7 @@ impl FileKind {
             }
             Some("film") => FileKind::Film,
             Some("of" | "variant") if first_line.contains("\"verdict\"") => FileKind::SweepLines,
+            Some("of") if first_line.contains("\"complete_faults\"") => FileKind::SweepLines,
             _ if has_element(text, "<html") => FileKind::Page,
             _ if has_element(text, "<svg") => FileKind::Picture,
             _ if has_element(text, "<testsuite") => FileKind::CiReport,

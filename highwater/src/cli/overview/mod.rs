@@ -1,9 +1,10 @@
 //! `index.html` of `--html DIR`: one page for all runs of `sweep`, `test` or `audit`.
 //!
-//! [`sweep`] and [`audit`] build an [`Overview`], and `html` renders it. Its size does not depend on the number of seeds.
+//! [`sweep`], [`plans`] and [`audit`] build an [`Overview`], and `html` renders it. Its size does not depend on the number of seeds.
 
 pub mod audit;
 mod html;
+pub mod plans;
 pub mod sweep;
 
 use std::io::{ErrorKind, Read};

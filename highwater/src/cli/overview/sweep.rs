@@ -56,7 +56,7 @@ fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
     Group { title: plan.cases[first.case].label(&failures.title()), affected, paragraphs, runs }
 }
 
-fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Grid> {
+pub(super) fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Grid> {
     let verdicts = Verdict::ALL.into_iter().filter(|it| *it == Verdict::Pass || totals.count(*it) > 0);
     let column = |it: Verdict| Column { heading: it.label().to_lowercase(), is_failure: it != Verdict::Pass };
     let cell = |verdict: Verdict, count: Option<&u64>, is_in_row: &dyn Fn(&FailureGroup) -> bool| Cell {

@@ -90,7 +90,10 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     }
     let mut seen = vec![0_u64; size as usize];
     for path in files {
-        read(plan, path, |summary, line| add(plan, &mut merged, &mut seen, summary, build_of(line)))?;
+        read(plan, path, |mut summary, line| {
+            let known = &mut seen[plan.global_index(summary.seed, summary.case) as usize];
+            merged.add(plan, known, &mut summary, build_of(line)).map(drop)
+        })?;
     }
     let missing = seen.iter().filter(|seen| **seen == 0).count() as u64;
     let first = seen.iter().position(|seen| *seen == 0);
@@ -100,39 +103,41 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     Ok(merged)
 }
 
-/// Adds a line. It is an error if another build has another result for the same run.
-fn add(
-    plan: &Plan,
-    merged: &mut Merged,
-    seen: &mut [u64],
-    mut summary: RunSummary,
-    build: &str,
-) -> Result<(), BadLine> {
-    let index = merged.builds.iter().position(|known| known == build).unwrap_or_else(|| {
-        merged.builds.push(build.to_owned());
-        merged.builds.len() - 1
-    });
-    let index = (index as u64).min(BUILD_BITS);
-    let hash = xxh3_64(format!("{} {}", summary.verdict.name(), summary.digest).as_bytes());
-    let hash = hash.max(BUILD_BITS + 1) & !BUILD_BITS;
-    let known = &mut seen[plan.global_index(summary.seed, summary.case) as usize];
-    if *known & !BUILD_BITS == hash {
-        merged.repeated += 1;
-        return Ok(());
-    }
-    if *known != 0 {
-        if *known & BUILD_BITS != index {
-            let other = merged.builds[(*known & BUILD_BITS) as usize].clone();
-            return Err(BadLine::BuildsDiffer { seed: summary.seed, build: build.to_owned(), other });
+impl Merged {
+    /// Adds a line, or returns false if it repeats an earlier one. `known` is the entry of its run, which is 0 at first.
+    /// It is an error if another build has another result for the same run.
+    pub(crate) fn add(
+        &mut self,
+        plan: &Plan,
+        known: &mut u64,
+        summary: &mut RunSummary,
+        build: &str,
+    ) -> Result<bool, BadLine> {
+        let index = self.builds.iter().position(|known| known == build).unwrap_or_else(|| {
+            self.builds.push(build.to_owned());
+            self.builds.len() - 1
+        });
+        let index = (index as u64).min(BUILD_BITS);
+        let hash = xxh3_64(format!("{} {}", summary.verdict.name(), summary.digest).as_bytes());
+        let hash = hash.max(BUILD_BITS + 1) & !BUILD_BITS;
+        if *known & !BUILD_BITS == hash {
+            self.repeated += 1;
+            return Ok(false);
         }
-        merged.repeated += 1;
-        summary.verdict = Verdict::Nondeterministic;
-        summary.failure = None;
-        summary.reason = "Two files have this run with different digests.".to_owned();
+        if *known != 0 {
+            if *known & BUILD_BITS != index {
+                let other = self.builds[(*known & BUILD_BITS) as usize].clone();
+                return Err(BadLine::BuildsDiffer { seed: summary.seed, build: build.to_owned(), other });
+            }
+            self.repeated += 1;
+            summary.verdict = Verdict::Nondeterministic;
+            summary.failure = None;
+            summary.reason = "Two files have this run with different digests.".to_owned();
+        }
+        *known = hash | index;
+        self.totals.add(plan, summary);
+        Ok(true)
     }
-    *known = hash | index;
-    merged.totals.add(plan, &summary);
-    Ok(())
 }
 
 /// Returns the build that has written a line.
@@ -145,6 +150,18 @@ pub fn read(
     plan: &Plan,
     path: &Path,
     mut on_run: impl FnMut(RunSummary, &Value) -> Result<(), BadLine>,
+) -> Result<(), MergeError> {
+    read_lines(path, |text| {
+        let summary = RunSummary::parse(text, plan).map_err(BadLine::Invalid)?;
+        let value: Value = serde_json::from_str(text).unwrap_or_default();
+        on_run(summary, &value)
+    })
+}
+
+/// Passes each line of a file to `on_line`, and adds the place to its error.
+pub(crate) fn read_lines(
+    path: &Path,
+    mut on_line: impl FnMut(&str) -> Result<(), BadLine>,
 ) -> Result<(), MergeError> {
     let mut reader = text::open(path).map_err(|source| MergeError::Open { path: path.to_owned(), source })?;
     let mut bytes = Vec::new();
@@ -159,12 +176,11 @@ pub fn read(
         if text.trim().is_empty() {
             continue;
         }
-        let summary = RunSummary::parse(text, plan).map_err(|error| {
-            let is_cut_off = !text.ends_with('\n') && !matches!(error, LineError::OtherScenario);
-            located(if is_cut_off { BadLine::Truncated } else { BadLine::Invalid(error) })
+        on_line(text).map_err(|error| match error {
+            BadLine::Invalid(LineError::OtherScenario) => located(error),
+            BadLine::Invalid(_) if !text.ends_with('\n') => located(BadLine::Truncated),
+            _ => located(error),
         })?;
-        let value: Value = serde_json::from_str(text).unwrap_or_default();
-        on_run(summary, &value).map_err(located)?;
     }
     Ok(())
 }

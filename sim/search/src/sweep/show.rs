@@ -126,16 +126,21 @@ pub fn page(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &Swee
             failure_groups(&mut page, plan, totals, MAX_FAILURES_SHOWN);
         }
         Verbosity::Verbose => {
-            verdicts(&mut page, plan, totals);
-            findings(&mut page, plan, totals);
-            outages(&mut page, plan, totals);
-            coverage(&mut page, totals);
+            tables(&mut page, plan, totals);
             failing(&mut page, plan, totals);
             failure_groups(&mut page, plan, totals, usize::MAX);
             speed_and_digest(&mut page, totals, info);
         }
     }
     page
+}
+
+/// Renders the tables of a verbose summary.
+pub(crate) fn tables(page: &mut String, plan: &Plan, totals: &SweepTotals) {
+    verdicts(page, plan, totals);
+    findings(page, plan, totals);
+    outages(page, plan, totals);
+    coverage(page, totals);
 }
 
 /// Renders what the verdict covers, and the verdict as the last line.
@@ -161,6 +166,17 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
         0 => format!("{runs} passed"),
         failed => format!("{} of {runs} failed", thousands(failed)),
     };
+    text += &scenarios_and_unreached(plan, totals, info);
+    if totals.runs < info.planned {
+        let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
+    }
+    let _ = write!(text, ", seeds {}", plan.seeds);
+    text + &shard_and_skipped(plan)
+}
+
+/// Returns the part of a result that counts the scenarios, and the invariants that no run has reached.
+pub(crate) fn scenarios_and_unreached(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+    let mut text = String::new();
     if !plan.members().is_empty() {
         let scenarios = totals.by_scenario(plan);
         let all = counted(scenarios.len() as u64, "scenario");
@@ -176,10 +192,12 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     {
         let _ = write!(text, ", {} never reached", counted(unreached as u64, "invariant"));
     }
-    if totals.runs < info.planned {
-        let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
-    }
-    let _ = write!(text, ", seeds {}", plan.seeds);
+    text
+}
+
+/// Returns the end of a result, which says what this process has left out.
+pub(crate) fn shard_and_skipped(plan: &Plan) -> String {
+    let mut text = String::new();
     if let (index, shards @ 2..) = plan.shard {
         let _ = write!(text, ", shard {index}/{shards}");
     }
@@ -189,7 +207,7 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     text
 }
 
-fn wrapped(page: &mut String, indent: &str, text: &str) {
+pub(crate) fn wrapped(page: &mut String, indent: &str, text: &str) {
     for row in textwrap::wrap(text, WIDTH - indent.len()) {
         let _ = writeln!(page, "{indent}{row}");
     }
@@ -323,7 +341,7 @@ fn failure_groups(page: &mut String, plan: &Plan, totals: &SweepTotals, limit: u
     }
 }
 
-fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
+pub(crate) fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
     let done = if totals.runs < info.planned {
         format!("{} of {}", totals.runs, info.planned)
     } else {
@@ -447,17 +465,35 @@ fn summary_of_counts(totals: &SweepTotals) -> Option<String> {
 
 /// Returns the result of a sweep for CI systems, as a suite for each scenario. `file` is the path of the only one.
 pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -> Vec<Suite> {
-    let of_scenario = |(indexes, own): (Range<usize>, &SweepTotals)| {
-        let (name, file, planned) = match &plan.cases[indexes.start].member {
-            Some(member) => (&member.name, member.file.as_str(), plan.shard_seeds() * indexes.len() as u64),
-            None => (&plan.scenario, file, info.planned),
+    let mut suites = suites_of_runs(plan, totals, info, file, |own, indexes| ci_cases(plan, own, indexes));
+    for (suite, (indexes, own)) in suites.iter_mut().zip(totals.by_scenario(plan)) {
+        let planned = match plan.cases[indexes.start].member {
+            Some(_) => plan.shard_seeds() * indexes.len() as u64,
+            None => info.planned,
         };
-        let mut cases = ci_cases(plan, own, indexes);
+        if info.lacks_runs(totals) && own.runs < planned {
+            suite.cases.push(unfinished(&format!("{} of {planned} runs were made", own.runs), info));
+        }
+    }
+    suites
+}
+
+/// Like [`suites`], without the missing runs. `test_cases` gets the totals of a scenario, and the indexes of its cases.
+pub(crate) fn suites_of_runs(
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    file: &str,
+    test_cases: impl Fn(&SweepTotals, Range<usize>) -> Vec<CiCase>,
+) -> Vec<Suite> {
+    let of_scenario = |(indexes, own): (Range<usize>, &SweepTotals)| {
+        let (name, file) = match &plan.cases[indexes.start].member {
+            Some(member) => (&member.name, member.file.as_str()),
+            None => (&plan.scenario, file),
+        };
+        let mut cases = test_cases(own, indexes);
         let sometimes = own.invariants.tallies().into_iter().filter(|it| it.kind == InvariantKind::Sometimes);
         cases.extend(sometimes.map(|tally| sometimes_case(tally, totals, info)));
-        if info.lacks_runs(totals) && own.runs < planned {
-            cases.push(unfinished(own, &SweepInfo { planned, ..*info }));
-        }
 
         // The runs of all scenarios are interleaved, so each gets a share of the time.
         let share = if totals.runs == 0 { 1.0 } else { own.runs as f64 / totals.runs as f64 };
@@ -540,15 +576,15 @@ fn ci_cases(plan: &Plan, totals: &SweepTotals, indexes: Range<usize>) -> Vec<CiC
     cases.collect()
 }
 
-/// Returns a failing test case for the missing runs, whose outcome is unknown.
-fn unfinished(totals: &SweepTotals, info: &SweepInfo) -> CiCase {
+/// Returns a failing test case for the missing runs, whose outcome is unknown. `progress` says how far the sweep got.
+pub(crate) fn unfinished(progress: &str, info: &SweepInfo) -> CiCase {
     let reason = info.stop_reason().unwrap_or("the others are in none of the files");
     let failure = Failure {
         rule: "unfinished".to_owned(),
         error: false,
         file: None,
         line: 1,
-        message: format!("{} of {} runs were made: {reason}", totals.runs, info.planned),
+        message: format!("{progress}: {reason}"),
         detail: String::new(),
         reproduce: String::new(),
     };

@@ -69,7 +69,7 @@ pub enum LineError {
     #[error("seed {seed} with variant {} and matrix {matrix} is not a run of this sweep", variant.as_deref().unwrap_or("none"))]
     NotInPlan { seed: u64, variant: Option<String>, matrix: Box<Value> },
     #[error(
-        "this run belongs to another scenario, or was made with other --set, --mutant or --fail-on-loss options"
+        "this run belongs to another scenario, or was made with other --set, --mutant or --fail-on-loss options, or for other plans"
     )]
     OtherScenario,
 }

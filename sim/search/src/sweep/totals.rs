@@ -105,7 +105,7 @@ impl SweepTotals {
         self.members.values().chain([self]).map(|totals| &totals.invariants)
     }
 
-    pub(super) fn has_own_invariants(&self) -> bool {
+    pub(crate) fn has_own_invariants(&self) -> bool {
         self.invariants_of_each_scenario().any(|own| !own.tallies().is_empty())
     }
 

@@ -1,4 +1,12 @@
 //! `highwater sweep`: scenarios over many seeds, all their variants and a matrix of options, on several cores.
+//!
+//! With `--max-faults`, [`plans`] runs plans of faults in place of each seed's one run.
+
+mod counter_examples;
+mod levels;
+mod plan_args;
+mod plans;
+mod searches;
 
 use std::io::{BufWriter, IsTerminal, Write};
 use std::ops::ControlFlow;
@@ -12,6 +20,7 @@ use reports::ci::{Suite, invalid_scenario_suite};
 use reports::plain::escape_workflow_commands_in_json;
 use serde_json::{Value, json};
 
+use self::plan_args::PlanArgs;
 use super::forecast::Forecast;
 use super::groups::changes::Changes;
 use super::groups::nodes::KafkaArgs;
@@ -22,8 +31,8 @@ use super::pages::{self, Page};
 use super::sweep_inputs::{self, Inputs, Refusals};
 use super::{INTERRUPTED, UNFINISHED, files, out, overview};
 use crate::{Error, ErrorKind};
-use search::sweep::merge::{self, Merged};
-use search::sweep::plan::{self, Plan};
+use search::sweep::merge::{self, MergeError, Merged};
+use search::sweep::plan::{self, Case, Plan};
 use search::sweep::pool::{self, StopReason};
 use search::sweep::seeds::SeedSet;
 use search::sweep::show::{self, SweepInfo};
@@ -57,6 +66,8 @@ pub struct SweepArgs {
     #[arg(long, conflicts_with = "keep_going")]
     pub until_violation: bool,
     #[command(flatten)]
+    pub plans: PlanArgs,
+    #[command(flatten)]
     pub kafka: KafkaArgs,
     #[command(flatten)]
     pub reports: ReportArgs,
@@ -85,8 +96,11 @@ pub fn sweep(args: &SweepArgs) -> u8 {
         Ok(prepared) => prepared,
         Err(refusals) => return args.reports.ci.report_all_invalid(&reads, &refusals, json_on_stdout(args)),
     };
-    let code =
-        if args.merge.is_empty() { run(args, &files, &Arc::new(plan)) } else { merge(args, &files, &plan) };
+    let code = match args.plans.max_faults {
+        Some(max_faults) => plans::sweep(args, &files, &reads, &plan, max_faults),
+        None if args.merge.is_empty() => run(args, &files, &Arc::new(plan)),
+        None => merge(args, &files, &plan),
+    };
     code.unwrap_or_else(|error| super::usage_error(&error))
 }
 
@@ -143,8 +157,7 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
 
     // Results arrive in order, so a run that cannot be made is the one after the last result.
     let unmade = ended.as_ref().err().map(|error| {
-        let member = plan.cases[plan.seed_and_case(totals.runs).1].member.as_ref();
-        let file = &files[member.map_or(0, |member| member.index)].file;
+        let file = &input_of(files, &plan.cases[plan.seed_and_case(totals.runs).1]).file;
         invalid_scenario_suite(&file.path.display().to_string(), &error.to_string(), None)
     });
     let ended = match ended.map_err(|error| error.to_string()) {
@@ -168,6 +181,10 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
     failed.map_or_else(|| Ok(exit_code(&totals, &info)), Err)
 }
 
+fn input_of<'a>(files: &'a [Input], case: &Case) -> &'a Input {
+    &files[case.member.as_ref().map_or(0, |member| member.index)]
+}
+
 /// Returns the exit code of a sweep that has ended.
 pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
     match info.verdict(totals) {
@@ -179,10 +196,8 @@ pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
 
 fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
     let elapsed = runner::stopwatch();
-    let Merged { totals, missing, repeated, builds } = merge::merge(plan, &args.merge).map_err(|error| {
-        let refusal = args.merge.iter().find_map(|path| input::refusal(path, Expected::SweepLines));
-        refusal.unwrap_or_else(|| error.to_string())
-    })?;
+    let Merged { totals, missing, repeated, builds } =
+        merge::merge(plan, &args.merge).map_err(|error| merge_error(args, &error))?;
     let info = SweepInfo {
         planned: plan.total_runs(),
         ended: StopReason::Done,
@@ -198,9 +213,7 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
     report(args, plan, &totals, &info, &pages, suites(files, plan, &totals, &info))?;
     page_error.map_or(Ok(()), Err)?;
     warn_of_builds(&builds);
-    if repeated > 0 {
-        out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
-    }
+    note_repeated(repeated);
     match missing {
         Some((count, seed, case)) if totals.worst() != Verdict::Nondeterministic => Err(format!(
             "error: {count} of {} runs are missing from these files; the first is seed {seed}{}\n  = help: run the shard that contains it (--shard) and merge again",
@@ -208,6 +221,18 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
             plan.cases[case].member_name().map_or(String::new(), |name| format!(" of {name}"))
         )),
         _ => Ok(info.verdict(&totals).exit_code()),
+    }
+}
+
+/// Explains why files cannot be merged. If one is of another kind, that is the better reason.
+fn merge_error(args: &SweepArgs, error: &MergeError) -> String {
+    let refusal = args.merge.iter().find_map(|path| input::refusal(path, Expected::SweepLines));
+    refusal.unwrap_or_else(|| error.to_string())
+}
+
+fn note_repeated(repeated: u64) {
+    if repeated > 0 {
+        out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
 }
 
@@ -282,7 +307,7 @@ fn report(
     totals: &SweepTotals,
     info: &SweepInfo,
     pages: &[Page],
-    mut suites: Vec<Suite>,
+    suites: Vec<Suite>,
 ) -> Result<(), String> {
     let save = |dir| overview::sweep::overview(plan, totals, info, pages).save(dir);
     let index = args.html.as_deref().map(save).transpose();
@@ -292,16 +317,22 @@ fn report(
         page += &pages::list(pages, index.as_ref().ok().and_then(Option::as_deref));
     }
     page += &show::footer(verbosity, plan, totals, info);
+    publish(args, &page, pages, suites)?;
+    index.map(drop)
+}
+
+/// Prints a summary where it does not disturb JSON, and writes the CI output.
+fn publish(args: &SweepArgs, summary: &str, pages: &[Page], mut suites: Vec<Suite>) -> Result<(), String> {
     if args.jsonl.as_deref() == Some(Path::new("-")) {
-        out::eprintln(&reports::plain::sanitize(&page));
+        out::eprintln(&reports::plain::sanitize(summary));
     } else if !args.reports.json {
-        out::plain(&page);
+        out::plain(summary);
     }
     if args.reports.ci.any() {
         suites.iter_mut().for_each(|suite| pages::link_from_failures(pages, suite));
         args.reports.ci.write(&suites, json_on_stdout(args))?;
     }
-    index.map(drop)
+    Ok(())
 }
 
 /// Returns the opening fields of the JSON document.
@@ -374,6 +405,19 @@ impl RunWriter {
         let mut value = line.to_json(plan);
         value["build"] = super::record::build().into();
         more.into_iter().for_each(|(key, own)| value[key] = own);
+        self.write_line(&value)?;
+        if self.document {
+            if let Some(line) = value.as_object_mut() {
+                line.shift_remove(MERGE_KEY);
+            }
+            out::json(&format!("{}{value}", if self.has_runs { "," } else { "" }));
+            self.has_runs = true;
+        }
+        Ok(())
+    }
+
+    /// Writes a line for `--jsonl` alone.
+    fn write_line(&mut self, value: &Value) -> Result<(), String> {
         if self.to_stdout {
             out::json(&format!("{value}\n"));
         }
@@ -383,13 +427,6 @@ impl RunWriter {
             let line = escape_workflow_commands_in_json(&value.to_string());
             let written = writeln!(file, "{line}").and_then(|()| file.flush());
             written.map_err(|e| cannot_write(path, &e))?;
-        }
-        if self.document {
-            if let Some(line) = value.as_object_mut() {
-                line.shift_remove(MERGE_KEY);
-            }
-            out::json(&format!("{}{value}", if self.has_runs { "," } else { "" }));
-            self.has_runs = true;
         }
         Ok(())
     }

@@ -1,0 +1,154 @@
+//! `highwater sweep --max-faults`: tries every plan of a few faults, or merges the shards that did, and reports.
+
+use std::path::Path;
+
+use reports::Verdict;
+use reports::ci::{Suite, invalid_scenario_suite};
+use search::survival::report::SurvivalReport;
+use search::survival::{ci, json, lines};
+use search::sweep::plan::Plan;
+use search::sweep::pool::StopReason;
+use search::sweep::totals::SweepTotals;
+use serde_json::Value;
+use sim::runner;
+
+use super::levels::{EarlyEnd, LevelRunner};
+use super::searches::{CaseError, Searches};
+use super::{RunWriter, SweepArgs, counter_examples, input_of};
+use crate::cli::forecast::Forecast;
+use crate::cli::input::Input;
+use crate::cli::sweep_inputs::Refusals;
+use crate::cli::{out, overview, pages};
+use crate::{Error, ErrorKind};
+
+/// The number of plans is unknown, so the forecast is for runs without end. With a budget, it is silent on their time.
+const FORECAST_BUDGET_SECONDS: f64 = 3600.0;
+
+/// Returns the exit code. `reads` are the files that no output may replace.
+pub fn sweep(
+    args: &SweepArgs,
+    files: &[Input],
+    reads: &[&Path],
+    sweep: &Plan,
+    max_faults: u32,
+) -> Result<u8, String> {
+    let elapsed = runner::stopwatch();
+    let (searches, jobs) = match prepare(args, files, sweep) {
+        Ok(prepared) => prepared,
+        Err(refusals) => {
+            return Ok(args.reports.ci.report_all_invalid(reads, &refusals, super::json_on_stdout(args)));
+        }
+    };
+    let mut report = SurvivalReport {
+        sweep,
+        totals: SweepTotals::default(),
+        survival: searches.unanswered(max_faults),
+        examples: Vec::new(),
+        ended: StopReason::Done,
+        until_violation: args.until_violation,
+        wall_seconds: 0.0,
+    };
+
+    // What has been found before an error is still reported.
+    let mut error = None;
+    let mut unmade = None;
+    if args.merge.is_empty() {
+        let lines = RunWriter::open(args.jsonl.as_deref(), false, sweep, 0)?;
+        let SurvivalReport { totals, survival, .. } = &mut report;
+        let levels =
+            LevelRunner { args, searches: &searches, jobs, elapsed: &elapsed, lines, totals, survival };
+        match levels.run() {
+            Ok(()) => {}
+            Err(EarlyEnd::Stop(reason)) => report.ended = reason,
+            Err(EarlyEnd::System(message)) => error = Some(message),
+            Err(EarlyEnd::Search(CaseError { case, message })) => {
+                let path = input_of(files, &sweep.cases[case]).file.path.display().to_string();
+                unmade = Some(invalid_scenario_suite(&path, &message, None));
+                error = Some(message);
+            }
+        }
+        if error.is_some() {
+            report.ended = StopReason::Stopped;
+        }
+    } else {
+        error = merge(args, &mut report)?;
+    }
+    report.wall_seconds = elapsed();
+
+    let written = write_outputs(args, files, &searches, &mut report, unmade);
+    error.map_or(written, Err).map(|()| super::exit_code(&report.totals, &report.info()))
+}
+
+/// Refuses what cannot be searched. Also returns the number of parallel runs.
+fn prepare<'a>(
+    args: &SweepArgs,
+    files: &[Input],
+    sweep: &'a Plan,
+) -> Result<(Searches<'a>, usize), Refusals> {
+    let refusal = |CaseError { case, message }| {
+        (input_of(files, &sweep.cases[case]).argument.clone(), Error::new(ErrorKind::Invalid, message))
+    };
+    let refuse = |message| vec![refusal(CaseError { case: 0, message })];
+    super::check_one_stdout(args.reports.json, args.jsonl.as_deref() == Some(Path::new("-")))
+        .map_err(refuse)?;
+    counter_examples::prepare(args, sweep).map_err(refuse)?;
+
+    let mut forecast = Forecast::default();
+    for case in &sweep.cases {
+        forecast = forecast.runs_like(&case.scenario, sweep.seeds.first(), u64::MAX);
+    }
+    let jobs = forecast.admit(args.seeds.threads(), Some(FORECAST_BUDGET_SECONDS)).map_err(refuse)?;
+
+    let searches = Searches::new(sweep, args.plans.options())
+        .map_err(|errors| Refusals::from_iter(errors.into_iter().map(refusal)))?;
+    Ok((searches, jobs))
+}
+
+/// Reads the files of the shards. If plans are missing, returns the error that follows the report.
+fn merge(args: &SweepArgs, report: &mut SurvivalReport) -> Result<Option<String>, String> {
+    let (merged, gap) = lines::merge(report.sweep, &args.merge, &mut report.survival)
+        .map_err(|error| super::merge_error(args, &error))?;
+    super::warn_of_builds(&merged.builds);
+    super::note_repeated(merged.repeated);
+    report.totals = merged.totals;
+
+    let gap = gap.filter(|_| report.totals.worst() != Verdict::Nondeterministic);
+    Ok(gap.map(|gap| format!("error: {gap}\n  = help: run each shard to its end (--shard), and merge again")))
+}
+
+/// Writes the counter-examples and all reports. `unmade` is the suite of a search that could not go on.
+fn write_outputs(
+    args: &SweepArgs,
+    files: &[Input],
+    searches: &Searches,
+    report: &mut SurvivalReport,
+    unmade: Option<Suite>,
+) -> Result<(), String> {
+    report.examples = report.survival.counter_examples();
+    let mut pages = Vec::new();
+    let mut saved = Ok(());
+    if counter_examples::are_wanted(args, report.sweep) {
+        for example in &mut report.examples {
+            let page = counter_examples::save(args, files, searches, example);
+            saved = saved.and(page.map(|page| pages.extend(page)));
+        }
+    }
+
+    if args.reports.json {
+        let mut document = super::head(report.sweep, &report.info());
+        document.extend(json::tail(report));
+        if args.html.is_some() {
+            document
+                .insert("pages".to_owned(), pages.iter().map(|page| page.to_json(report.sweep)).collect());
+        }
+        out::json(&(Value::Object(document).to_string() + "\n"));
+    }
+
+    let index =
+        args.html.as_deref().map(|dir| overview::plans::overview(report, &pages).save(dir)).transpose();
+    let list = pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
+    let mut suites = ci::suites(report, &files[0].file.path.display().to_string());
+    suites.extend(unmade);
+    super::publish(args, &report.page(args.reports.verbosity.level(), &list), &pages, suites)?;
+    saved.and(index.map(drop))
+}

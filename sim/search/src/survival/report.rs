@@ -1,0 +1,245 @@
+//! The sentences of a sweep of plans, and its summary for the terminal. No sentence claims more than was tried.
+
+use std::fmt::Write;
+
+use reports::Verdict;
+use reports::plain::{counted, thousands};
+use reports::terminal::{Verbosity, WIDTH};
+
+use super::answers::{Answer, CounterExample, MAX_FAILURE_KINDS, Survival};
+use crate::plans::Question;
+use crate::sweep::plan::Plan;
+use crate::sweep::pool::StopReason;
+use crate::sweep::show::{self, SweepInfo, wrapped};
+use crate::sweep::totals::SweepTotals;
+
+/// The column at which an answer begins, beside its question.
+const ANSWER_COLUMN: usize = 35;
+const EXAMPLE_INDENT: &str = "    ";
+
+/// The outcome of a sweep of plans.
+pub struct SurvivalReport<'a> {
+    pub sweep: &'a Plan,
+    pub totals: SweepTotals,
+    pub survival: Survival,
+    pub examples: Vec<CounterExample>,
+    pub ended: StopReason,
+    /// True if the sweep looks for a failure, and so need not try all plans.
+    pub until_violation: bool,
+    pub wall_seconds: f64,
+}
+
+fn faults(count: u32) -> String {
+    counted(count.into(), "fault")
+}
+
+impl SurvivalReport<'_> {
+    /// Returns what decides the verdict, as in any sweep. The plans that remain have not been counted, so `planned` only
+    /// says whether there are any, and must not be printed.
+    pub fn info(&self) -> SweepInfo {
+        SweepInfo {
+            planned: self.totals.runs + u64::from(!self.survival.is_complete()),
+            ended: self.ended,
+            search: self.until_violation,
+            wall_seconds: self.wall_seconds,
+        }
+    }
+
+    fn is_shard(&self) -> bool {
+        self.sweep.shard.1 > 1
+    }
+
+    /// Returns the number of faults up to which every plan of every shard was tried.
+    pub(super) fn complete_faults(&self) -> Option<u32> {
+        self.survival.complete_faults.filter(|_| !self.is_shard())
+    }
+
+    pub(super) fn examples_of(&self, case: usize, question: &Question) -> Vec<&CounterExample> {
+        let of_case = self.examples.iter().filter(|example| example.tried.summary.case == case);
+        of_case.filter(|example| example.questions.contains(question)).collect()
+    }
+
+    /// Returns a text after the name of its case, if the sweep has several.
+    pub fn label(&self, case: usize, text: &str) -> String {
+        match self.sweep.cases.len() {
+            1 => text.to_owned(),
+            _ => format!("{}: {text}", self.sweep.cases[case].full_name()),
+        }
+    }
+
+    /// Returns an answer such as `survives 1 fault, but not 2`.
+    pub(super) fn sentence(&self, case: usize, answer: &Answer) -> String {
+        let tried = self.survival.cases[case].total_plans();
+        let held = tried.saturating_sub(answer.undecided_plans);
+        let text = match (answer.survives(self.complete_faults()), answer.fails_with()) {
+            (_, Some(0)) => return "fails without any fault".to_owned(),
+            (Some(0), Some(1)) => return "does not survive 1 fault".to_owned(),
+            (Some(most), Some(fewest)) if most + 1 == fewest => {
+                return format!("survives {}, but not {fewest}", faults(most));
+            }
+            (_, Some(fewest)) => format!("fails with {}, and perhaps with fewer", faults(fewest)),
+            (Some(most @ 1..), None) => format!("survives all plans of up to {}", faults(most)),
+            (_, None) if tried == 0 => "no plan was tried".to_owned(),
+            (_, None) if self.is_shard() => format!("held in {} of this shard", counted(held, "plan")),
+            (_, None) if self.survival.is_complete() => format!("held in {}", counted(held, "plan")),
+            (_, None) => format!("held in {} so far", counted(held, "plan")),
+        };
+        match answer.undecided_plans {
+            0 => text,
+            plans => format!("{text}; undecided in {}", counted(plans, "plan")),
+        }
+    }
+
+    /// Returns each question of a case with its answer, as one line.
+    pub fn answer_lines(&self, case: usize) -> Vec<String> {
+        let line = |answer: &Answer| {
+            self.label(case, &format!("{}: {}", answer.question, self.sentence(case, answer)))
+        };
+        self.survival.cases[case].answers.iter().map(line).collect()
+    }
+
+    /// Returns the sentences on what was enumerated. One that all cases share appears once.
+    pub fn enumerated(&self) -> Vec<String> {
+        let cases = &self.survival.cases;
+        let mut lines = Vec::new();
+        for (index, case) in cases.iter().enumerate() {
+            for line in &case.scope {
+                if !cases.iter().all(|other| other.scope.contains(line)) {
+                    lines.push(self.label(index, line));
+                } else if index == 0 {
+                    lines.push(line.clone());
+                }
+            }
+        }
+        lines
+    }
+
+    /// Says how deep a search that has ended early is complete.
+    pub(super) fn depth(&self) -> String {
+        let subject = if self.is_shard() { "this shard" } else { "the search" };
+        match self.survival.complete_faults {
+            Some(most @ 1..) => format!("{subject} is complete only up to {}", faults(most)),
+            _ => format!("{subject} is not complete even for 1 fault"),
+        }
+    }
+
+    /// Returns the lines that say what the verdict covers.
+    pub fn scope(&self) -> Vec<String> {
+        let levels = (0..=self.survival.max_faults).map(|count| {
+            let level = if count == 0 { "no fault".to_owned() } else { faults(count) };
+            format!("{} with {level}", thousands(self.survival.plans_of(count)))
+        });
+        let mut lines = vec![format!("plans tried: {}", Vec::from_iter(levels).join(", "))];
+        lines.extend(show::scope(self.sweep, &self.totals, &self.info()));
+        if self.is_shard() {
+            lines.push(
+                "a shard has only some of the plans; --merge says how many faults are survived".to_owned(),
+            );
+        }
+        lines
+    }
+
+    /// Returns the text beside the verdict, such as `all 4,212 plans of up to 2 faults passed, seed 1`.
+    pub fn result(&self) -> String {
+        let mut plans = counted(self.totals.runs, "plan");
+        if self.survival.is_complete() {
+            let _ = write!(plans, " of up to {}", faults(self.survival.max_faults));
+        }
+        let mut text = match self.totals.runs - self.totals.count(Verdict::Pass) {
+            0 if self.survival.is_complete() && !self.is_shard() => format!("all {plans} passed"),
+            0 => format!("{plans} passed"),
+            failed => format!("{} of {plans} failed", thousands(failed)),
+        };
+        text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info());
+        if !self.survival.is_complete() {
+            let _ = write!(text, ", {}", self.depth());
+        }
+
+        let seeds = &self.sweep.seeds;
+        let _ = match seeds.count() {
+            1 => write!(text, ", seed {}", seeds.first()),
+            _ => write!(text, ", seeds {seeds}"),
+        };
+        text + &show::shard_and_skipped(self.sweep)
+    }
+
+    /// Renders the summary for the terminal. `pages` is the list of HTML pages.
+    pub fn page(&self, verbosity: Verbosity, pages: &str) -> String {
+        let info = self.info();
+        let mut page = String::new();
+        if verbosity == Verbosity::Verbose {
+            show::tables(&mut page, self.sweep, &self.totals);
+            show::speed_and_digest(&mut page, &self.totals, &SweepInfo { planned: self.totals.runs, ..info });
+            page.push('\n');
+        }
+
+        if verbosity == Verbosity::Quiet {
+            let failed = self.examples.iter().find(|example| example.tried.summary.verdict != Verdict::Pass);
+            page.extend(failed.and_then(|example| example.reproduce.clone()).map(|command| command + "\n"));
+        } else {
+            self.enumerated().iter().for_each(|line| wrapped(&mut page, "", line));
+            (0..self.sweep.cases.len()).for_each(|case| self.write_answers(&mut page, case));
+            let _ = writeln!(page, "{pages}");
+        }
+
+        if verbosity != Verbosity::Quiet || self.totals.has_own_invariants() {
+            show::invariants(self.sweep, &self.totals, &info)
+                .iter()
+                .for_each(|line| wrapped(&mut page, "", line));
+        }
+        self.scope().iter().for_each(|line| wrapped(&mut page, "", line));
+        let _ = writeln!(page, "{}  {}", info.status(&self.totals).word(), self.result());
+        page
+    }
+
+    fn write_answers(&self, page: &mut String, case: usize) {
+        let own = &self.survival.cases[case];
+        page.push('\n');
+        if self.sweep.cases.len() > 1 {
+            wrapped(page, "", &self.label(case, &counted(own.total_plans(), "plan")));
+        }
+
+        for answer in &own.answers {
+            let examples = self.examples_of(case, &answer.question);
+            let colon = if examples.is_empty() { "" } else { ":" };
+            write_row(page, &answer.question.to_string(), &(self.sentence(case, answer) + colon));
+
+            for (index, example) in examples.iter().enumerate() {
+                wrapped(page, EXAMPLE_INDENT, &example.tried.entry.plan.description);
+                // Otherwise the question itself says what has gone wrong.
+                if answer.question == Question::Checks || index > 0 {
+                    wrapped(page, &format!("{EXAMPLE_INDENT}  "), &example.tried.summary.reason);
+                }
+                if let Some(command) = &example.reproduce {
+                    let _ = writeln!(page, "{EXAMPLE_INDENT}{command}");
+                }
+            }
+            if examples.len() >= MAX_FAILURE_KINDS {
+                wrapped(page, EXAMPLE_INDENT, "plans may fail in further ways; --jsonl FILE writes them all");
+            }
+        }
+    }
+}
+
+/// Writes an answer beside its question, or below a long one.
+fn write_row(page: &mut String, question: &str, answer: &str) {
+    const GAP: usize = 2;
+    let mut beside = question;
+    if question.chars().count() + GAP > ANSWER_COLUMN {
+        wrapped(page, "", question);
+        beside = "";
+    }
+    for row in textwrap::wrap(answer, WIDTH - ANSWER_COLUMN) {
+        let _ = writeln!(page, "{beside:<ANSWER_COLUMN$}{row}");
+        beside = "";
+    }
+}
+
+impl CounterExample {
+    /// Returns a line such as `plan 98, with 2 faults, breaks: no acknowledged message is lost`.
+    pub fn title(&self) -> String {
+        let entry = &self.tried.entry;
+        let questions = Vec::from_iter(self.questions.iter().map(Question::to_string)).join("; ");
+        format!("plan {}, with {}, breaks: {questions}", entry.number, faults(entry.plan.faults))
+    }
+}
