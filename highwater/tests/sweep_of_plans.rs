@@ -143,7 +143,8 @@ fn only_a_whole_search_fails_for_an_unreached_invariant() {
     let mut scenario = orders();
     scenario["cluster"]["brokers"] = json!(3);
     scenario["topics"] = json!([{ "name": "orders", "assignment": [[1, 2]] }]);
-    scenario["invariants"] = json!({ "third": { "sometimes": { "partition": "orders-0", "leader": 3 } } });
+    scenario["invariants"] =
+        json!([{ "name": "third", "sometimes": { "partition": "orders-0", "leader": 3 } }]);
     let project = Project::with(&[("orders.json", scenario)]);
     project.highwater(SWEEP).assert(1, &["1 invariant never reached"]);
     project.highwater(&format!("{SWEEP} --shard 1/2")).assert(0, &["this shard did not reach"]);

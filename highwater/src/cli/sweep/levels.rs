@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use reports::Verdict;
@@ -54,6 +53,7 @@ impl LevelRunner<'_> {
         let sweep = self.searches.sweep;
         let mut progress: BTreeMap<(u64, usize), SearchProgress> = BTreeMap::new();
         for faults in 0..=self.survival.max_faults {
+            let earlier_plans = self.totals.runs;
             for seed in (0..sweep.seeds.count()).map(|position| sweep.seeds.at(position)) {
                 for case in 0..sweep.cases.len() {
                     self.run_level(faults, (seed, case), progress.entry((seed, case)).or_default())?;
@@ -61,7 +61,7 @@ impl LevelRunner<'_> {
             }
 
             self.survival.complete_faults = Some(faults);
-            let end = LevelEnd::new(sweep, faults, self.survival.plans_of(faults));
+            let end = LevelEnd::new(sweep, faults, self.totals.runs - earlier_plans);
             self.lines.write_line(&json!(end)).map_err(EarlyEnd::System)?;
         }
         Ok(())
@@ -92,7 +92,7 @@ impl LevelRunner<'_> {
                 next += 1;
                 bar.inc(1);
                 outcome = match batch {
-                    Some(batch) => self.add(batch, progress).err().map(Err),
+                    Some(batch) => self.add(faults, batch, progress).err().map(Err),
                     None => Some(Ok(())),
                 };
             }
@@ -121,7 +121,7 @@ impl LevelRunner<'_> {
     /// time, so it is left out if neither would be seen.
     fn announce(
         &self,
-        search: &Arc<PlanSearch>,
+        search: &PlanSearch,
         faults: u32,
         progress: &SearchProgress,
     ) -> Result<ProgressBar, SearchError> {
@@ -142,7 +142,7 @@ impl LevelRunner<'_> {
             let time =
                 rough_time(seconds).map_or(String::new(), |time| format!(", or {time} at the pace so far"));
             out::eprintln(&format!(
-                "note: with programs or Apache Kafka, each plan runs from the start; those of {level} need at least {}{time}",
+                "note: the plans of {level} need at least {}{time}",
                 counted(batches, "run")
             ));
         }
@@ -156,7 +156,7 @@ impl LevelRunner<'_> {
         Ok(bar)
     }
 
-    fn add(&mut self, batch: Batch, progress: &mut SearchProgress) -> Result<(), EarlyEnd> {
+    fn add(&mut self, level: u32, batch: Batch, progress: &mut SearchProgress) -> Result<(), EarlyEnd> {
         let sweep = self.searches.sweep;
         for (index_in_batch, PlanResult { plan, summary, broken, undecided }) in (0..).zip(batch.results) {
             if summary.verdict == Verdict::Interrupted {
@@ -167,6 +167,7 @@ impl LevelRunner<'_> {
 
             let entry = PlanEntry {
                 number: progress.plans,
+                level,
                 batch: batch.number,
                 index_in_batch,
                 plan,

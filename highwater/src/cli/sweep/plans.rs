@@ -10,7 +10,7 @@ use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
 use search::sweep::totals::SweepTotals;
 use serde_json::Value;
-use sim::runner;
+use sim::runner::{self, Checkpoint};
 
 use super::levels::{EarlyEnd, LevelRunner};
 use super::searches::{CaseError, Searches};
@@ -99,6 +99,12 @@ fn prepare<'a>(
     }
     let jobs = forecast.admit(args.seeds.threads(), Some(FORECAST_BUDGET_SECONDS)).map_err(refuse)?;
 
+    if sweep.cases.iter().any(|case| !Checkpoint::can_continue(&case.scenario)) {
+        out::eprintln(
+            "note: with programs or Apache Kafka, each plan is a whole run, and a few runs prepare the search\n  \
+             = help: one fault takes dozens of runs, and two take thousands; --faults and --budget limit them",
+        );
+    }
     let searches = Searches::new(sweep, args.plans.options())
         .map_err(|errors| Refusals::from_iter(errors.into_iter().map(refusal)))?;
     Ok((searches, jobs))

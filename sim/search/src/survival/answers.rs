@@ -26,6 +26,8 @@ pub struct TriedPlan {
 pub struct PlanEntry {
     /// How many plans of this case and seed come before it. A shard counts only its own.
     pub number: u64,
+    /// The number of faults that the search was at. A plan has one fewer if its run ended while it waited for the last.
+    pub level: u32,
     pub batch: u64,
     pub index_in_batch: u32,
     #[serde(flatten)]
@@ -83,9 +85,10 @@ pub struct CounterExample {
 }
 
 impl TriedPlan {
-    /// Orders the plans of one case as a sweep without shards tries them.
-    fn order(&self) -> (u32, u64, u64, u32) {
-        (self.entry.plan.faults, self.summary.seed, self.entry.batch, self.entry.index_in_batch)
+    /// Orders the plans of one case by their faults, and then as a sweep without shards tries them.
+    fn order(&self) -> (u32, u32, u64, u64, u32) {
+        let entry = &self.entry;
+        (entry.plan.faults, entry.level, self.summary.seed, entry.batch, entry.index_in_batch)
     }
 
     fn failure_kind(&self) -> (Verdict, FailureKind) {
@@ -234,6 +237,7 @@ mod tests {
     fn tried(faults: u32, batch: u64, verdict: Verdict, broken: &[Question]) -> TriedPlan {
         let entry = PlanEntry {
             number: batch,
+            level: faults,
             batch,
             index_in_batch: 0,
             plan: FaultPlan { faults, description: String::new(), steps: Vec::new() },

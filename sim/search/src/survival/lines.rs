@@ -69,11 +69,11 @@ pub fn merge(
     Ok((shards.merged, None))
 }
 
-/// The place of a plan in its search: its number of faults, its batch, and its index in that batch.
+/// The place of a plan in its search: its level, its batch, and its index in that batch.
 type PlanPlace = (u32, u64, u32);
 
 fn place_of(tried: &TriedPlan) -> PlanPlace {
-    (tried.entry.plan.faults, tried.entry.batch, tried.entry.index_in_batch)
+    (tried.entry.level, tried.entry.batch, tried.entry.index_in_batch)
 }
 
 fn search_of(tried: &TriedPlan) -> (u64, usize) {

@@ -73,7 +73,7 @@ impl SurvivalReport<'_> {
         let held = tried.saturating_sub(answer.undecided_plans);
         let text = match (answer.survives(self.complete_faults()), answer.fails_with()) {
             (_, Some(0)) => return "fails without any fault".to_owned(),
-            (Some(0), Some(1)) => return "does not survive 1 fault".to_owned(),
+            (_, Some(1)) => return "does not survive 1 fault".to_owned(),
             (Some(most), Some(fewest)) if most + 1 == fewest => {
                 return format!("survives {}, but not {fewest}", faults(most));
             }
@@ -131,6 +131,14 @@ impl SurvivalReport<'_> {
         });
         let mut lines = vec![format!("plans tried: {}", Vec::from_iter(levels).join(", "))];
         lines.extend(show::scope(self.sweep, &self.totals, &self.info()));
+
+        // A PASS does not cover these.
+        for (case, own) in self.survival.cases.iter().enumerate() {
+            for answer in own.answers.iter().filter(|answer| answer.undecided_plans > 0) {
+                let plans = counted(answer.undecided_plans, "plan");
+                lines.push(self.label(case, &format!("undecided in {plans}: {}", answer.question)));
+            }
+        }
         if self.is_shard() {
             lines.push(
                 "a shard has only some of the plans; --merge says how many faults are survived".to_owned(),
