@@ -42,6 +42,7 @@ mod operations;
 mod outages;
 mod overrides;
 mod pinned_digest;
+mod plans;
 mod proofs;
 mod quotas;
 mod recovery;

@@ -14,7 +14,7 @@ use super::question::Question;
 use super::timing::Timing;
 use crate::shrink::write;
 
-/// A plan of five faults, with all its repairs, waits fewer times than this for the run to settle.
+/// No plan that a search can reach in practice waits this often for the run to settle.
 const MAX_SETTLINGS: u64 = 30;
 
 pub struct Base {

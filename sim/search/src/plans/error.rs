@@ -1,9 +1,11 @@
 //! The reasons why a scenario cannot be searched.
 
+use std::sync::Arc;
+
 use scenario::Duration;
 use sim::runner::RunError;
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum SearchError {
     #[error(
         "error: plans have faults for one cluster, and this scenario has several\n  = help: sweep it with a chaos step, and without --max-faults"
@@ -29,11 +31,11 @@ pub enum SearchError {
     )]
     Step { step: String, reason: String },
     #[error("error: {0}")]
-    Run(Box<RunError>),
+    Run(Arc<RunError>),
 }
 
 impl From<RunError> for SearchError {
     fn from(error: RunError) -> SearchError {
-        SearchError::Run(Box::new(error))
+        SearchError::Run(Arc::new(error))
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use super::baseline::no_traffic;
 use super::branch::Branch;
 use super::error::SearchError;
 use super::question::PlanResult;
@@ -41,7 +42,8 @@ impl Walk {
                 }
                 Pending::AfterAction(mut branch) => {
                     if !tree.has_missed(&mut branch)? {
-                        self.stack.extend(tree.moments(&branch)?.into_iter().rev().map(Pending::AtMoment));
+                        let moments = tree.moments(&branch, self.faults)?;
+                        self.stack.extend(moments.into_iter().rev().map(Pending::AtMoment));
                     }
                 }
                 Pending::AtMoment(mut branch) => match tree.executor.visit(&mut branch)? {
@@ -69,7 +71,8 @@ pub struct Level {
 }
 
 struct Cursor {
-    walk: Walk,
+    /// An error stays, since a walk that went on would look complete without the failed subtree.
+    walk: Result<Walk, SearchError>,
     next_number: u64,
     /// The batches that the walk has passed before their threads asked for them: at most one for each thread.
     passed: BTreeMap<u64, Branch>,
@@ -77,7 +80,7 @@ struct Cursor {
 
 impl Level {
     pub(super) fn new(tree: Arc<Tree>, case: usize, faults: u32, shard: (u64, u64)) -> Level {
-        let cursor = Cursor { walk: Walk::new(&tree, faults), next_number: 0, passed: BTreeMap::new() };
+        let cursor = Cursor { walk: Ok(Walk::new(&tree, faults)), next_number: 0, passed: BTreeMap::new() };
         Level { tree, case, faults: faults as usize, shard, cursor: Mutex::new(cursor) }
     }
 
@@ -106,7 +109,8 @@ impl Level {
         let Cursor { walk, next_number, passed } = &mut *guard;
 
         while *next_number <= number {
-            let Some(branch) = walk.next(&self.tree)? else { break };
+            let next = walk.as_mut().map_err(|error| error.clone())?.next(&self.tree);
+            let Some(branch) = next.inspect_err(|error| *walk = Err(error.clone()))? else { break };
             if *next_number % shards == index - 1 {
                 passed.insert(*next_number, branch);
             }
@@ -124,7 +128,7 @@ impl Level {
         // Logs can grow by messages that the ledger does not follow.
         let is_untested = result.summary.counts.is_some_and(|counts| counts.acknowledged == 0);
         if branch.faults.is_empty() && result.broken.is_empty() && is_untested {
-            return Err(self.tree.no_traffic("and acknowledged"));
+            return Err(no_traffic("and acknowledged", self.tree.timing()));
         }
         Ok(result)
     }

@@ -8,6 +8,7 @@
 //! shortest plans come first, and only the runs along one path are in memory. `executor` clones a run where plans branch.
 
 mod base;
+mod baseline;
 mod branch;
 mod error;
 mod executor;

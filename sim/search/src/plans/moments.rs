@@ -149,6 +149,6 @@ fn phrase(milestone: &Milestone) -> String {
     }
 }
 
-fn name((topic, index): &PartitionKey) -> String {
+pub fn name((topic, index): &PartitionKey) -> String {
     format!("{topic}-{index}")
 }

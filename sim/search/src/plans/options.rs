@@ -127,6 +127,16 @@ pub struct SearchOptions {
     pub prunes: bool,
 }
 
+impl SearchOptions {
+    /// Returns the moments of the first fault in plans with that many faults.
+    ///
+    /// Plans of one fault are few, so by default they can afford the moments within a write too.
+    pub(super) fn first_moments(&self, faults: usize) -> &[MomentKind] {
+        let has_defaults = MomentKind::DEFAULT.iter().all(|kind| self.moments.contains(kind));
+        if faults == 1 && has_defaults { MomentKind::ALL } else { &self.moments }
+    }
+}
+
 impl Default for SearchOptions {
     fn default() -> SearchOptions {
         SearchOptions {

@@ -64,6 +64,11 @@ impl Snapshot {
         }
     }
 
+    pub fn partitions_of(&self, topic: &str) -> impl Iterator<Item = &Partition> + use<'_> {
+        let all = (topic.to_owned(), 0)..=(topic.to_owned(), i32::MAX);
+        self.partitions.range(all).map(|(_, partition)| partition)
+    }
+
     /// Returns the number of records that clients have written.
     pub fn written(&self) -> i64 {
         let of_users = self.partitions.iter().filter(|((topic, _), _)| !is_internal(topic));

@@ -30,6 +30,11 @@ impl Traffic {
         Traffic { ranks: partitions.iter().cloned().zip(0..).collect(), partitions }
     }
 
+    pub fn busiest_of_each_topic(&self) -> impl Iterator<Item = &PartitionKey> {
+        let mut seen = BTreeSet::new();
+        self.partitions.iter().filter(move |(topic, _)| seen.insert(topic.clone()))
+    }
+
     /// Idle partitions share the last rank.
     pub fn rank(&self, partition: &PartitionKey) -> usize {
         self.ranks.get(partition).copied().unwrap_or(self.partitions.len())

@@ -1,8 +1,8 @@
-//! The tree of plans: its root, and the branches that follow each branch.
+//! The tree of plans: the moments, faults and repairs that can follow a branch.
 
-use scenario::Duration;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::baseline::Baseline;
 use super::branch::{Action, Branch, Moment, Repair};
 use super::error::SearchError;
 use super::executor::Executor;
@@ -11,12 +11,7 @@ use super::moments;
 use super::options::{FaultKind, MomentKind, SearchOptions};
 use super::snapshot::Snapshot;
 use super::targets::{self, Targets, Traffic};
-use super::timing::{Timing, wait};
-
-/// The first wait for traffic, if the file's own steps have written nothing. Each further one is twice as long.
-const WARM_UP: Duration = Duration(2_000_000_000);
-/// A plan waits for the ISRs of this many topics. The final checks wait for all, but without traffic.
-const AWAITED_TOPICS: usize = 3;
+use super::timing::Timing;
 
 pub struct Tree {
     pub executor: Executor,
@@ -33,32 +28,21 @@ pub struct Tree {
 
 impl Tree {
     pub fn new(executor: Executor, options: &SearchOptions) -> Result<Tree, SearchError> {
+        let Baseline { root, state, traffic, recovery } = Baseline::of(&executor)?;
         let mut tree = Tree {
             options: options.clone(),
-            root: Branch::default(),
+            root,
             uses_symmetry: options.prunes && !targets::singles_out_nodes(&executor.base),
-            possible_kinds: options.faults.clone(),
-            traffic: Traffic::default(),
-            recovery: Vec::new(),
+            possible_kinds: Vec::new(),
+            traffic,
+            recovery,
             executor,
         };
 
-        // If the run ends without any fault, the plan without faults says why.
-        let Some(start) = tree.warm_up()? else { return Ok(tree) };
-        let mut later = tree.root.at(moments::settled(tree.timing()));
-        let Some(middle) = tree.executor.visit(&mut later)? else { return Ok(tree) };
-        let mut later = later.at(moments::settled(tree.timing()));
-        let end = tree.executor.visit(&mut later)?;
-        if end.as_ref().is_some_and(|end| end.written() == middle.written()) {
-            return Err(tree.no_traffic("by the time that faults are repaired"));
-        }
-
-        tree.traffic = Traffic::of(&end.unwrap_or(middle));
-        tree.recovery = tree.recovery_steps(&start);
-
-        let targets = tree.targets(&tree.root, &start);
-        let possible = options.faults.iter().filter(|kind| !targets.faults(&[**kind]).is_empty());
-        tree.possible_kinds = possible.copied().collect();
+        let has_target = |kind: &FaultKind| {
+            state.as_ref().is_none_or(|state| !tree.targets(&tree.root, state).faults(&[*kind]).is_empty())
+        };
+        tree.possible_kinds = options.faults.iter().copied().filter(has_target).collect();
         if tree.possible_kinds.is_empty() {
             let names: Vec<&str> = options.faults.iter().map(|kind| kind.name()).collect();
             return Err(SearchError::NoTarget(names.join(", ")));
@@ -70,51 +54,16 @@ impl Tree {
         &self.executor.base.timing
     }
 
-    pub fn no_traffic(&self, when: &'static str) -> SearchError {
-        SearchError::NoTraffic { when, interval: self.timing().settling }
-    }
-
-    /// Moves the root to a time at which there is something to lose.
-    fn warm_up(&mut self) -> Result<Option<Snapshot>, SearchError> {
-        let mut time = WARM_UP;
-        loop {
-            let state = self.executor.visit(&mut self.root)?;
-            if state.as_ref().is_none_or(|state| state.written() > 0) {
-                return Ok(state);
-            }
-            if time.0 > 2 * self.timing().settling.0 {
-                return Err(self.no_traffic("before the first fault"));
-            }
-            self.root = Branch::default().then([wait(time)]);
-            time = Duration(2 * time.0);
-        }
-    }
-
-    /// Clients stop after the last step, so these steps let the cluster recover under their load.
-    fn recovery_steps(&self, start: &Snapshot) -> Vec<Value> {
-        let timing = self.timing();
-        let mut steps = vec![timing.wait_for(json!({ "node": "brokers", "state": "running" }))];
-
-        for (topic, _) in &self.traffic.partitions {
-            let partitions = start.partitions.range((topic.clone(), 0)..=(topic.clone(), i32::MAX));
-            let Some(size) = partitions.map(|(_, it)| it.state.replicas.len()).min() else { continue };
-            let step = timing.wait_for(json!({ "topic": topic, "isr_size": { "at_least": size } }));
-            if steps.len() <= AWAITED_TOPICS && !steps.contains(&step) {
-                steps.push(step);
-            }
-        }
-        steps.push(wait(Duration(timing.spreading.0 + timing.grace.0)));
-        steps
-    }
-
     fn targets<'a>(&'a self, branch: &'a Branch, state: &'a Snapshot) -> Targets<'a> {
         Targets { scenario: &self.executor.base.scenario, traffic: &self.traffic, branch, state }
     }
 
     /// Returns the branch at each moment after its last action at which a fault or a repair can follow.
-    pub fn moments(&self, branch: &Branch) -> Result<Vec<Branch>, SearchError> {
+    ///
+    /// `faults` is the number of faults in the plans that are sought.
+    pub fn moments(&self, branch: &Branch, faults: usize) -> Result<Vec<Branch>, SearchError> {
         if branch.last_action == Action::None {
-            let writes = self.at_write(branch, None, &self.options.moments)?;
+            let writes = self.at_write(branch, None, self.options.first_moments(faults))?;
             return Ok([vec![branch.clone()], writes].concat());
         }
 
