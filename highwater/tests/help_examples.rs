@@ -72,7 +72,7 @@ const LONG: &[Claim] = &[
     ("Accept one risk, and allow outages of a minute", 1, "payments has only 2 replicas", &[]),
     ("Compare acks=1 and acks=all on three replicas", 0, " 1 1 3 no .* all 2 3 no .* 20 runs", &[]),
     ("Run a lab with a hundred seeds", 0, "100 runs passed", &[]),
-    ("Try every plan of one fault, and allow no loss", 0, "is lost survives all plans of up to 1 fault", &[]),
+    ("Try every plan of one fault, and allow no loss", 3, "is lost does not survive 1 fault", &[]),
     ("Write a report and pages in CI", 1, "200", &["report.xml", "pages/index.html"]),
     ("Run all scenarios of a folder, and allow no loss", 3, "lost", &["report.xml"]),
     ("Run twenty random scenarios, and keep their files", 0, "20 scenarios passed", &["generated/explore-20.json"]),
@@ -138,8 +138,11 @@ fn examples(project: &Project) -> BTreeMap<String, Vec<String>> {
 }
 
 fn folder_with_inputs() -> Project {
-    let project =
-        Project::with(&[("mine.json", expects_leader(2)), ("scenarios/loss.json", loses_ten_messages())]);
+    let project = Project::with(&[
+        ("mine.json", expects_leader(2)),
+        ("orders.json", crate::sweep_of_plans::orders()),
+        ("scenarios/loss.json", loses_ten_messages()),
+    ]);
     project.write("docker-compose.yml", COMPOSE);
     project.write("lab.md", SHEET);
     project.write("node.properties", NODE);

@@ -7,7 +7,7 @@ use crate::project::{Project, expects_leader};
 /// A search of a few plans. With `acks=1`, a leader that is cut off loses messages.
 const SWEEP: &str = "sweep orders.json --max-faults 1 --faults cut --moments at_once --repairs settled";
 
-fn orders() -> Value {
+pub fn orders() -> Value {
     json!({
         "cluster": { "brokers": 2, "config": { "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 4000 } },
         "topics": [{ "name": "orders", "replication_factor": 2 }],

@@ -41,7 +41,7 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("schema", "Print the schema for an editor", ""),
     ("schema", "Print the reference of all keys", "--markdown"),
     ("sweep", "Run a lab with a hundred seeds", "kill-broker-1 --seeds 1..100"),
-    ("sweep", "Try every plan of one fault, and allow no loss", "kill-broker-1 --variant none --max-faults 1 --fail-on-loss"),
+    ("sweep", "Try every plan of one fault, and allow no loss", "orders.json --max-faults 1 --fail-on-loss"),
     ("sweep", "Search for a failure for ten minutes", "mine.json --seeds 1..100000 --until-violation --budget 10m"),
     ("sweep", "Write a report and pages in CI", "mine.json --seeds 1..200 --junit report.xml --html pages"),
     ("sweep", "Run all scenarios of a folder, and allow no loss", "scenarios --fail-on-loss --junit report.xml"),

@@ -10,7 +10,7 @@ use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
 use search::sweep::totals::SweepTotals;
 use serde_json::Value;
-use sim::runner::{self, Checkpoint};
+use sim::runner::{self, Checkpoint, RunError};
 
 use super::levels::{EarlyEnd, LevelRunner};
 use super::searches::{CaseError, Searches};
@@ -64,6 +64,13 @@ pub fn sweep(
             Err(EarlyEnd::Search(CaseError { case, message })) => {
                 let path = input_of(files, &sweep.cases[case]).file.path.display().to_string();
                 unmade = Some(invalid_scenario_suite(&path, &message, None));
+                if report.totals.runs == 0 {
+                    return args
+                        .reports
+                        .ci
+                        .write(unmade.as_slice(), super::json_on_stdout(args))
+                        .and(Err(message));
+                }
                 error = Some(message);
             }
         }
@@ -94,7 +101,11 @@ fn prepare<'a>(
     counter_examples::prepare(args, sweep).map_err(refuse)?;
 
     let mut forecast = Forecast::default();
-    for case in &sweep.cases {
+    for (index, case) in sweep.cases.iter().enumerate() {
+        // Even a merge runs the scenario, to prepare its counter-examples.
+        case.scenario.check_programs_allowed().map_err(|error| {
+            vec![refusal(CaseError { case: index, message: format!("error: {}", RunError::from(error)) })]
+        })?;
         forecast = forecast.runs_like(&case.scenario, sweep.seeds.first(), u64::MAX);
     }
     let jobs = forecast.admit(args.seeds.threads(), Some(FORECAST_BUDGET_SECONDS)).map_err(refuse)?;
