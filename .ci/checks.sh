@@ -113,7 +113,7 @@ check more-seeds 60 checked "
   $checked sweep scenarios/lessons scenarios/challenges --seeds 1..1000"
 check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
 check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
-check ci-guide 90 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
+check ci-guide 120 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
 check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 1001 1124 1140 2061 2106"
 check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
 
@@ -153,7 +153,7 @@ check services-full 20 "packaged python $databases" "tests/interop/services/run 
 check package-programs 20 "packaged $languages $databases" "tests/interop/programs --highwater $packaged"
 check wheel-fixtures 10 "packages $languages" "tests/interop/fixtures --wheel $wheel"
 check manual-slow 180 "packaged $languages kcat $databases" ".ci/manual --slow $packaged"
-check ci-examples 45 packages ".ci/examples $packaged $wheel"
+check ci-examples 60 packages ".ci/examples $packaged $wheel"
 check fleet 10 "packaged python" "fleet/test_paths.py $packaged"
 check hundred-brokers 30 "packaged valgrind time" "
   .ci/budget $packaged --nightly

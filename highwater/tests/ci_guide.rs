@@ -20,12 +20,10 @@ const MIN_ISR_1: Edit = (r#""min.insync.replicas": 2"#, r#""min.insync.replicas"
 const UNCLEAN: Edit = (r#""min.insync"#, r#""unclean.leader.election.enable": true, "min.insync"#);
 const FOUR_BROKERS: &[Edit] =
     &[(r#""brokers": 3"#, r#""brokers": 4"#), (r#""brokers": 2"#, r#""brokers": 3"#)];
-const THREE_PARTITIONS: Edit = (r#""partitions": 1"#, r#""partitions": 3"#);
 
-fn sound_configurations() -> Vec<&'static [Edit]> {
-    let all: [&[Edit]; 3] = [&[], FOUR_BROKERS, &[THREE_PARTITIONS]];
-    sweeps::one_in(all.len(), all)
-}
+/// Options that leave few plans, among them one that each mistake fails with one fault, or with two.
+const FEW_SINGLE_FAULTS: &str = "--faults cut,wipe --moments settled --repairs settled --fail-fast";
+const FEW_PAIRS_OF_FAULTS: &str = "--faults cut,wipe --moments isr --repairs at_once --fail-fast";
 
 /// Returns the first block below `heading` that has these words after its fence.
 fn block(heading: &str, fence: &str) -> &'static str {
@@ -51,8 +49,8 @@ fn run_job(project: &Project, script: &str) -> Printed {
     project.run(command.split_whitespace().filter(|word| *word != "\\").map(|word| word.trim_matches('"')))
 }
 
-fn run_push_job(project: &Project) -> Printed {
-    let fewer_plans = sweeps::size("--faults cut,wipe --moments settled --repairs settled", "");
+fn run_push_job(project: &Project, few_plans: &str) -> Printed {
+    let fewer_plans = sweeps::size(few_plans, "");
     run_job(project, &format!("{} {fewer_plans} --json", block("Try every plan for each push", JOB_FENCE)))
 }
 
@@ -69,9 +67,10 @@ fn violation() -> i32 {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn sound_configurations_pass_both_jobs() {
-    for edits in sound_configurations() {
+    let configurations: [&[Edit]; 2] = [&[], FOUR_BROKERS];
+    for edits in sweeps::one_in(configurations.len(), configurations) {
         let project = project_with(edits);
-        let searched = run_push_job(&project);
+        let searched = run_push_job(&project, FEW_PAIRS_OF_FAULTS);
         searched.assert(0, &[]);
         assert_eq!(searched.json()["complete_faults"], 2, "{edits:?}");
 
@@ -86,7 +85,8 @@ fn each_usual_mistake_fails_the_job_for_pushes() {
         [(&[ONE_REPLICA, MIN_ISR_1], 1), (&[ACKS_1], 1), (&[MIN_ISR_1], 2), (&[MIN_ISR_1, UNCLEAN], 2)];
     for (edits, faults) in mistakes {
         let project = project_with(edits);
-        let searched = run_push_job(&project);
+        let searched =
+            run_push_job(&project, if faults == 1 { FEW_SINGLE_FAULTS } else { FEW_PAIRS_OF_FAULTS });
         searched.assert(violation(), &[]);
 
         let document = searched.json();

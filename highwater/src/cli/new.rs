@@ -60,7 +60,7 @@ pub fn new(args: &NewArgs) -> Result<u8, String> {
             let file = quote_path(&args.file);
             out::plain(&format!(
                 "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n\n\
-                 Then try every single fault in place of its steps. In CI, use --max-faults 2:\n\n  \
+                 In CI, try every plan of faults for each push (see docs/guides/ci.md):\n\n  \
                  highwater sweep {file} --max-faults 1 --fail-on-loss\n",
                 args.file.display()
             ));
@@ -141,7 +141,7 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     {{ "name": "orders", "partitions": 1, "replication_factor": {replicas}, "config": {{ "min.insync.replicas": {in_sync} }} }}
   ],
   "clients": {{
-    "shop": {{ "producer": {{ "topic": "orders", "rate": "100/s", "config": {{ "acks": "all" }} }} }},
+    "shop": {{ "producer": {{ "topic": "orders", "rate": "5/s", "config": {{ "acks": "all" }} }} }},
     "billing": {{ "consumer": {{ "topics": ["orders"], "group": "billing", "config": {{ "auto.offset.reset": "earliest" }} }} }}
   }},
 
