@@ -14,6 +14,7 @@ checked=target/checked/highwater
 packaged=target/$(uname -m)-unknown-linux-musl/dist/highwater
 wheel='target/packages/*.whl'
 kafka_home=target/clients/apache-kafka
+judge_plans="tests/judge_of_plans/judge-plans $checked"
 # Cargo locks its directory, and the tests compile at the same time.
 aside="--target-dir target/checks"
 all_tests="cargo test --profile checked --no-fail-fast -- --include-ignored"
@@ -103,6 +104,7 @@ job merge sweeps background
 check budgets 60 "checked valgrind" ".ci/budget $checked --checked"
 check sweeps 60 checked ".ci/sweeps $checked"
 check causes 30 "checked python" "tests/judge_of_causes/judge $checked --outages 40"
+check plans 30 "checked python" "$judge_plans predictions one-replica-no-idempotence two-racks"
 
 # nightly: full sizes, with fixed seeds. A failure is a bug.
 
@@ -116,6 +118,15 @@ check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check ci-guide 120 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
 check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 1001 1124 1140 2061 2106"
 check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
+
+job nightly plans
+check plans-full 180 "checked python" "$judge_plans predictions --seeds 1 2 3 --jobs 2"
+check plans-shortcuts 90 "checked python" "
+  $judge_plans shortcuts one-replica two-replicas-unclean no-idempotence combined-controllers two-racks \
+    three-racks-one-controller two-racks-and-a-witness version-4.0 --jobs 2
+  $judge_plans division two-racks two-replicas-acks-1"
+check plans-on-kafka 60 "checked python java" "$judge_plans kafka two-replicas-acks-1 two-replicas-unclean version-3.9"
+check plans-and-chaos 180 "checked python" "tests/judge_of_plans/plans-and-chaos $checked --jobs 2"
 
 job nightly lints
 # Each of these compiles the workspace once more.
