@@ -57,9 +57,9 @@ fn file_without_faults(document: &Value) -> Value {
 fn plans_replace_the_chaos_or_else_all_steps_from_the_first_fault() {
     let wait = |time: &str| json!({ "wait": time });
     for (middle, expected) in [
-        (json!({ "chaos": { "for": "1s" } }), vec!["1s", "8s", "3s"]),
-        (json!({ "kill": "broker-1" }), vec!["1s", "8s"]),
-        (wait("2s"), vec!["1s", "2s", "3s", "8s"]),
+        (json!({ "chaos": { "for": "1s" } }), vec!["1s", "32s", "3s"]),
+        (json!({ "kill": "broker-1" }), vec!["1s", "32s"]),
+        (wait("2s"), vec!["1s", "2s", "3s", "32s"]),
     ] {
         let mut document = orders();
         document["steps"] = json!([wait("1s"), middle, wait("3s")]);
@@ -96,6 +96,26 @@ fn followers_are_one_target_until_something_tells_them_apart() {
 
     let racks = json!({ "1": { "rack": "a" }, "2": { "rack": "b" }, "3": { "rack": "a" } });
     assert_eq!(targets(&|it| it["cluster"]["brokers"] = racks.clone()), 4);
+
+    // Each broker leads one partition and follows the other, but their producers differ.
+    let two_writers = |it: &mut Value| {
+        it["topics"][0]["assignment"] = json!([[1, 2, 3], [2, 1, 3]]);
+        it["clients"]["hasty"] = it["clients"]["shop"].clone();
+        it["clients"]["shop"]["producer"]["partition"] = 0.into();
+        it["clients"]["hasty"]["producer"]["partition"] = 1.into();
+    };
+    assert_eq!(targets(&two_writers), 4);
+}
+
+#[test]
+fn plans_have_the_values_that_the_swarm_has_drawn() {
+    let mut document = orders();
+    document["topics"] = json!([{ "name": "orders" }]);
+    document["swarm"] = json!({ "/topics/0/config/flush.messages": [1] });
+
+    let file = file_without_faults(&document);
+    assert_eq!(file["topics"][0]["config"], json!({ "flush.messages": 1 }));
+    assert_eq!(file.get("swarm"), None);
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! The user's scenario with a gap among its steps, which each plan fills.
 
 use checkers::Checker;
-use scenario::condition::{FieldCheck, Input};
+use scenario::condition::{FieldCheck, FieldType, Figure, Input};
 use scenario::{Condition, Duration, ExpectedViolations, Scenario, Step, Verb};
 use serde_json::{Value, json};
 use sim::runner::environment::capabilities::any_verb;
-use sim::runner::steps::chaos;
-use sim::runner::{self, Checkpoint, RunOptions};
+use sim::runner::{self, Checkpoint, PlannedStep, RunOptions};
 
 use super::branch::FaultPlan;
 use super::error::SearchError;
@@ -36,11 +35,14 @@ impl Base {
             return Err(SearchError::SeveralClusters);
         }
         let scenario = runner::drawn(original, options)?;
-        let document = original.document().expect("the scenario of a sweep comes from a valid file");
-        let drawn = scenario.drawn.iter().map(|(pointer, value)| (pointer.as_str(), value.as_str()));
+        let drawn: Vec<String> =
+            scenario.drawn.iter().map(|(pointer, value)| format!("{pointer}={value}")).collect();
+        let fixed = original.with_changes(&drawn).map_err(SearchError::Invalid)?;
+        let mut document = fixed.document().expect("the scenario has just been built from its file");
+        remove(&mut document, "swarm");
 
         let mut base = Base {
-            document: chaos::with_drawn_values(&document, drawn),
+            document,
             gap: scenario.steps.len(),
             line: scenario.steps.last().map_or(1, |step| step.line),
             timing: Timing::of(&scenario),
@@ -78,6 +80,11 @@ impl Base {
             (None, None) => "The file has no faults, so the plans follow its last step.".to_owned(),
         });
 
+        for step in steps.iter().filter(|step| is_chaos(step) && matches!(step.verb, Verb::Repeat(_))) {
+            self.changes
+                .push(format!("No step of the repetition at line {} is taken or checked.", step.line));
+        }
+
         let written = list(&mut self.document["steps"]);
         assert_eq!(written.len(), steps.len(), "the document has the steps of the chosen variant");
         let length = if chaos.is_some() { steps.len() } else { self.gap };
@@ -85,7 +92,9 @@ impl Base {
         (self.scenario.steps, *written) = both.filter(|(step, _)| !is_chaos(step)).unzip();
 
         if self.has_own_faults() {
-            self.changes.push("The file's other faults stay in every plan, and are not counted.".to_owned());
+            self.changes.push(
+                "The file's other faults stay, and are not counted. Healing ends their cuts too.".to_owned(),
+            );
         }
         if chaos.is_none() && fault.is_some() {
             self.remove_final_expectations();
@@ -96,20 +105,18 @@ impl Base {
         any_verb(&self.scenario.steps, &|verb| verb.kind().is_fault())
     }
 
-    /// The final expectations describe the steps that are gone. Only those that rule out damage apply to any plan.
+    /// The final expectations describe the steps that are gone.
     fn remove_final_expectations(&mut self) {
-        let rules_out_damage =
-            |check: &FieldCheck| check.can_only_fail() && check.field.inputs.contains(&Input::WholeLogs);
         let mut set_aside = Vec::new();
         let mut kept: Vec<(Condition, Value)> = Vec::new();
 
         let written = list(&mut self.document["finally"]["expect"]);
         for (mut condition, mut json) in self.scenario.finally.expect.drain(..).zip(std::mem::take(written)) {
-            for check in condition.checks.iter().filter(|check| !rules_out_damage(check)) {
+            for check in condition.checks.iter().filter(|check| !applies_to_any_plan(check)) {
                 set_aside.push(condition.with_only(check.clone()).to_string());
                 remove(&mut json, check.field.key);
             }
-            condition.checks.retain(rules_out_damage);
+            condition.checks.retain(applies_to_any_plan);
             if !condition.checks.is_empty() {
                 kept.push((condition, json));
             }
@@ -138,6 +145,13 @@ impl Base {
             Some(ExpectedViolations::HasLacks(_, forbidden)) if !forbidden.is_empty() => {
                 remove(&mut finally["violations"], "has");
             }
+            // A list also rules out what it does not name.
+            Some(ExpectedViolations::Exactly(listed)) => {
+                let names = Checker::ALL.iter().map(|checker| checker.name());
+                let unlisted: Vec<&str> =
+                    names.filter(|name| listed.iter().all(|it| it.name != *name)).collect();
+                finally["violations"] = json!({ "lacks": unlisted });
+            }
             Some(_) => remove(finally, "violations"),
             None => return,
         }
@@ -154,7 +168,11 @@ impl Base {
         let Some(started) = Checkpoint::after(&self.scenario, options, &[]) else { return };
         let partitions = started.inspect(|view| view.runner.observer.cluster.partitions.clone());
 
-        let Some(written) = self.document.get_mut("topics") else { return };
+        let owner = match self.document.get("clusters") {
+            Some(_) => &mut self.document["clusters"][&self.scenario.cluster.name],
+            None => &mut self.document,
+        };
+        let Some(written) = owner.get_mut("topics") else { return };
         for (topic, json) in self.scenario.topics.iter().zip(list(written)) {
             let own = partitions.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX));
             json["assignment"] = own.map(|(_, state)| json!(state.replicas)).collect();
@@ -167,7 +185,17 @@ impl Base {
     fn extend_limit(&mut self) {
         let longest_plan = MAX_SETTLINGS * self.timing.settling.0;
         let is_given = self.document.get("limit").is_some();
-        if is_given || longest_plan > self.scenario.limit.0 {
+
+        let time = |planned: &PlannedStep| match &planned.step.verb {
+            Verb::Wait(range) => range.high.0,
+            Verb::Expect(expect) => expect.within.iter().chain(&expect.holds_for).map(|time| time.0).sum(),
+            _ => 0,
+        };
+        let total = PlannedStep::expand(&self.scenario.steps)
+            .iter()
+            .map(time)
+            .fold(longest_plan, u64::saturating_add);
+        if is_given || total > self.scenario.limit.0 {
             let limit = Duration(self.scenario.recovery_limit.0 + longest_plan);
             self.document["limit"] = limit.to_string().into();
         }
@@ -209,6 +237,13 @@ impl Base {
         }
         write::text(&document)
     }
+}
+
+/// Returns true for a final check that rules out damage, or that says that a client gets nothing through.
+fn applies_to_any_plan(check: &FieldCheck) -> bool {
+    let is_progress = matches!(check.field.value, FieldType::Number(Figure::Client(it)) if it.is_progress());
+    let is_idle = is_progress && !check.test.accepts_number(1.0);
+    check.can_only_fail() && (is_idle || check.field.inputs.contains(&Input::WholeLogs))
 }
 
 /// The format accepts a single item in place of a list.

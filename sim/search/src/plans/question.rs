@@ -47,6 +47,8 @@ impl Question {
         match self {
             Question::Loss if report.counts().lost > 0 => Some(false),
             Question::Duplicates if has_finding(Checker::Duplicate) => Some(false),
+            // A run that ends early does not look for duplicates.
+            Question::Duplicates if outcome.failure.is_some() => None,
             Question::Loss | Question::Duplicates => (report.counts().unchecked == 0).then_some(true),
             Question::Invariant(name) => match report.invariants.iter().find(|it| it.name == *name)?.status()
             {

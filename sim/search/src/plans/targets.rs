@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::raft::METADATA_TOPIC;
 use scenario::condition::Test;
-use scenario::{Condition, NodeDef, Scenario, Subject, Target};
+use scenario::{ClientKind, Condition, NodeDef, Scenario, Subject, Target};
 use serde_json::json;
 
 use super::base::Base;
@@ -84,7 +84,8 @@ impl Targets<'_> {
             // KRaft needs an operator to replace the disk of a controller.
             Fault::Wipe(node) => is_broker(node),
             Fault::Rack(zone) => zone.nodes.len() > 1 || !kinds.contains(&FaultKind::PowerOff),
-            _ => self.branch.faults_in_effect().all(|earlier| earlier != fault),
+            Fault::Cut(..) | Fault::LateRequest(..) => self.branch.faults_in_effect().all(|it| it != fault),
+            _ => true,
         };
 
         let kinds_in_order = FaultKind::ALL.iter().filter(|kind| kinds.contains(kind));
@@ -126,14 +127,8 @@ impl Targets<'_> {
     /// Returns the leader of the busiest partition first, and then its successors. So of two equal followers, the one
     /// that would be elected stands for both.
     fn running_nodes(&self) -> Vec<&NodeDef> {
-        let is_stopped = |name: &String| {
-            self.branch
-                .faults_in_effect()
-                .any(|fault| fault.kind().stops_nodes() && fault.nodes().contains(name))
-        };
         let all = self.scenario.cluster.nodes.iter();
-        let mut nodes: Vec<&NodeDef> =
-            all.filter(|node| self.state.running.contains(&node.name) && !is_stopped(&node.name)).collect();
+        let mut nodes: Vec<&NodeDef> = all.filter(|node| self.state.running.contains(&node.name)).collect();
 
         let busiest = self.traffic.partitions.first().and_then(|key| self.state.partitions.get(key));
         let succession =
@@ -164,10 +159,9 @@ impl Targets<'_> {
             (roles, hit_by, config, node.restart, self.state.running.contains(&node.name))
         }));
 
-        let conditions = self.scenario.conditions();
         let mut replicas = vec![BTreeSet::new(); nodes.len()];
         for (key, partition) in self.state.partitions.iter().filter(|(key, _)| self.traffic.matters(key)) {
-            let named = conditions.iter().any(|condition| names_partition(condition, key)).then_some(key.1);
+            let named = singles_out_partition(self.scenario, key).then_some(key.1);
             let kind = (&key.0, named, partition.log_end > 0, self.traffic.ranks.contains_key(key));
 
             let holders =
@@ -191,10 +185,33 @@ impl Targets<'_> {
     }
 }
 
-fn names_partition(condition: &Condition, (topic, index): &PartitionKey) -> bool {
-    let in_test = |(atom, _): &(&Test, bool)| matches!(atom, Test::Event(_, Some(filter)) if filter.topic == *topic && filter.partition == Some(*index));
-    matches!(&condition.subject, Subject::Partition(name, number) if name == topic && number == index)
-        || condition.atoms().iter().any(in_test)
+/// Returns true if the clients or conditions of a partition may differ from those of the others in its topic.
+fn singles_out_partition(scenario: &Scenario, (topic, index): &PartitionKey) -> bool {
+    let is_this = |name: &str, number: i32| scenario.split_name(name).1 == topic && number == *index;
+    let names_it = |condition: &&Condition| {
+        let in_test = |(atom, _): &(&Test, bool)| match atom {
+            Test::Event(_, Some(filter)) => filter.partition.is_some_and(|it| is_this(&filter.topic, it)),
+            _ => false,
+        };
+        matches!(&condition.subject, Subject::Partition(name, number) if is_this(name, *number))
+            || condition.atoms().iter().any(in_test)
+    };
+
+    let mut writers = 0;
+    let mut is_assigned = false;
+    for client in &scenario.clients {
+        match &client.kind {
+            ClientKind::Producer { topic: to, .. } | ClientKind::Transactional { to, .. } if to == topic => {
+                writers += 1
+            }
+            ClientKind::Consumer { partitions, .. } => {
+                is_assigned |= partitions.iter().any(|(name, number)| is_this(name, *number));
+            }
+            _ => {}
+        }
+    }
+    // Each internal partition has its own groups or transactions.
+    is_internal(topic) || writers > 1 || is_assigned || scenario.conditions().iter().any(names_it)
 }
 
 /// Returns whether a replica is the leader, in the ISR, and eligible.

@@ -1,5 +1,6 @@
 //! The tree of plans: the moments, faults and repairs that can follow a branch.
 
+use scenario::Duration;
 use serde_json::Value;
 
 use super::baseline::Baseline;
@@ -11,7 +12,10 @@ use super::moments;
 use super::options::{FaultKind, MomentKind, SearchOptions};
 use super::snapshot::Snapshot;
 use super::targets::{self, Targets, Traffic};
-use super::timing::Timing;
+use super::timing::{Timing, wait};
+
+/// The plan without faults lasts as long as those of two, so that they are not blamed for what only takes time.
+const CONTROL_SETTLINGS: u64 = 4;
 
 pub struct Tree {
     pub executor: Executor,
@@ -152,11 +156,12 @@ impl Tree {
         let shares_node = last.nodes().iter().any(|node| fault.nodes().contains(node));
 
         let can_swap = match branch.last_action {
-            // A repair of the network would end the cut too, and a node that is down is no target.
+            // A repair of the network would end the cut too, and a node that does not run is no target.
             Action::Repair(moment) => {
                 let is_tried = self.options.moments.contains(&moment)
                     && self.options.repairs.contains(&MomentKind::AtOnce);
-                is_tried && !kind.must_last()
+                let pauses_it = |it: &Fault| matches!(it, Fault::Pause(node) if fault.nodes().contains(node));
+                is_tried && !kind.must_last() && !branch.faults.iter().any(pauses_it)
             }
             _ => kind < last.kind() && !shares_node && !last.kind().takes_time(),
         };
@@ -185,7 +190,8 @@ impl Tree {
         if branch.repairs.is_empty() {
             return finish(&match branch.last_action {
                 Action::Repair(_) => branch.then(self.recovery.iter().cloned()),
-                _ => settled(),
+                Action::Fault => settled(),
+                Action::None => branch.then([wait(Duration(CONTROL_SETTLINGS * self.timing().settling.0))]),
             });
         }
 
