@@ -151,6 +151,14 @@ fn only_a_whole_search_fails_for_an_unreached_invariant() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_number_of_faults_without_any_plan_is_not_survived() {
+    // A lost response changes no ISR, so a second fault has no moment.
+    let printed = project().highwater("sweep orders.json --max-faults 2 --faults request_drop --moments isr");
+    printed.assert(0, &["is lost survives all plans of up to 1 fault", "there is no plan of 2 faults"]);
+}
+
+#[test]
 fn options_that_would_have_no_effect_are_refused() {
     let project = Project::with(&[("orders.json", orders()), ("idle.json", expects_leader(1))]);
     for (line, message) in [

@@ -137,6 +137,11 @@ impl CaseAnswers {
         CaseAnswers { scope, plans: BTreeMap::new(), answers, worst: None }
     }
 
+    /// Returns the most faults that any plan had.
+    pub(super) fn most_faults(&self) -> u32 {
+        self.plans.keys().next_back().copied().unwrap_or(0)
+    }
+
     pub fn total_plans(&self) -> u64 {
         self.plans.values().sum()
     }

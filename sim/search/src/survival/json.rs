@@ -85,7 +85,7 @@ fn answer<'a>(report: &'a SurvivalReport, index: usize, answer: &'a Answer) -> A
         question,
         name,
         text: format!("{}: {}", answer.question, report.sentence(index, answer)),
-        survives: answer.survives(report.complete_faults()),
+        survives: report.survives(index, answer),
         fails_with: answer.fails_with(),
         broken_plans: answer.broken_plans,
         undecided_plans: answer.undecided_plans,

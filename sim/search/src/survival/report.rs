@@ -54,6 +54,11 @@ impl SurvivalReport<'_> {
         self.survival.complete_faults.filter(|_| !self.is_shard())
     }
 
+    /// Returns how many faults a question survives. A number of faults that no plan has is not survived.
+    pub(super) fn survives(&self, case: usize, answer: &Answer) -> Option<u32> {
+        Some(answer.survives(self.complete_faults())?.min(self.survival.cases[case].most_faults()))
+    }
+
     pub(super) fn examples_of(&self, case: usize, question: &Question) -> Vec<&CounterExample> {
         let of_case = self.examples.iter().filter(|example| example.tried.summary.case == case);
         of_case.filter(|example| example.questions.contains(question)).collect()
@@ -71,7 +76,7 @@ impl SurvivalReport<'_> {
     pub(super) fn sentence(&self, case: usize, answer: &Answer) -> String {
         let tried = self.survival.cases[case].total_plans();
         let held = tried.saturating_sub(answer.undecided_plans);
-        let text = match (answer.survives(self.complete_faults()), answer.fails_with()) {
+        let text = match (self.survives(case, answer), answer.fails_with()) {
             (_, Some(0)) => return "fails without any fault".to_owned(),
             (_, Some(1)) => return "does not survive 1 fault".to_owned(),
             (Some(most), Some(fewest)) if most + 1 == fewest => {
@@ -134,6 +139,13 @@ impl SurvivalReport<'_> {
 
         // A PASS does not cover these.
         for (case, own) in self.survival.cases.iter().enumerate() {
+            if self.complete_faults().is_some_and(|complete| own.most_faults() < complete) {
+                let untried = faults(own.most_faults() + 1);
+                lines.push(self.label(
+                    case,
+                    &format!("there is no plan of {untried} with these --faults and --moments"),
+                ));
+            }
             for answer in own.answers.iter().filter(|answer| answer.undecided_plans > 0) {
                 let plans = counted(answer.undecided_plans, "plan");
                 lines.push(self.label(case, &format!("undecided in {plans}: {}", answer.question)));
