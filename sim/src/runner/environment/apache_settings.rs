@@ -7,7 +7,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use broker_core::config::{
-    NODE_KEYS, Release, node_key, removed_setting_hint, unsupported_reason, without_listener_prefix,
+    NODE_KEYS, Release, node_key, removed_setting_hint, topic_key, unsupported_reason,
+    without_listener_prefix,
 };
 use scenario::diagnostic::Diagnostic;
 use scenario::nearest::nearest;
@@ -47,6 +48,16 @@ pub(super) fn check(scenario: &Scenario, text: &str) -> Result<(), Diagnostic> {
     if let Some(name) = unknown_names(scenario).into_iter().find(|name| !is_for_plugin(scenario, name)) {
         let problem = format!("Apache Kafka {versions} has no setting \"{name}\"");
         return Err(refusal(name, problem).help(help_for_unknown(scenario, name)));
+    }
+
+    // The declared topics are created on the first release.
+    if let Some(version) = scenario.distribution().map(|release| release.version())
+        && Release::parse_number(version).is_some_and(|it| it <= Release::NEWEST.number)
+        && let Some(name) = later_topic_setting(scenario)
+    {
+        let problem = format!("Apache Kafka {version} has no topic setting \"{name}\"");
+        let help = format!("remove it, or begin with a release after {}", Release::NEWEST);
+        return Err(refusal(name, problem).help(help));
     }
 
     if has_small_segments(scenario) && segment_settings(scenario).len() > 1 {
@@ -158,8 +169,18 @@ fn help_for_unknown(scenario: &Scenario, name: &str) -> String {
     }
 }
 
+fn all_topics(scenario: &Scenario) -> impl Iterator<Item = &Topic> {
+    scenario.topics.iter().chain(scenario.other_clusters.iter().flat_map(|(_, topics)| topics))
+}
+
+/// Returns a setting of a declared topic that only releases after the core's have. Parsing has refused unknown names.
+fn later_topic_setting(scenario: &Scenario) -> Option<&str> {
+    let mut names = all_topics(scenario).flat_map(|topic| &topic.config).map(|(name, _)| name.as_str());
+    names.find(|name| topic_key(name).is_none() && removed_setting_hint(name).is_none())
+}
+
 fn has_small_segments(scenario: &Scenario) -> bool {
-    let topics = scenario.topics.iter().chain(scenario.other_clusters.iter().flat_map(|(_, topics)| topics));
+    let topics = all_topics(scenario);
     let mut configs =
         scenario.clusters().map(|cluster| &cluster.config).chain(topics.map(|topic| &topic.config));
     configs.any(|config| config.contains_key(SMALL_SEGMENTS))
