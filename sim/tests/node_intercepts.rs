@@ -99,7 +99,7 @@ fn outage_names_the_intercept_that_is_in_its_way() {
         isr(&[1, 2, 3]),
     ]));
 
-    let outages = serde_json::to_string(&report.outages).unwrap();
+    let outages = format!("{:?}", report.outages);
     assert!(outages.contains("the Fetch of broker-2 to broker-1 was intercepted"), "{outages}");
     assert!(!outages.contains("BrokerHeartbeat"), "{outages}");
 }
