@@ -32,7 +32,7 @@ use crate::runner::{RunFailure, ScenarioRunner};
 use draw::{Candidate, Draw, Recovery};
 use keep::{ClusterHealth, FaultImpact};
 use plan::{Plan, Slot};
-pub use schedule::{ScheduleError, Scheduled, fixed, with_drawn_options, with_drawn_values};
+pub use schedule::{ScheduleError, Scheduled, fixed, with_drawn_options};
 
 /// Downtime of each broker in a rolling restart, and the interval at which a postponed fault is retried.
 const RETRY_INTERVAL: Nanos = Nanos::from_secs(1);

@@ -82,18 +82,11 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
 
 /// Returns the scenario's JSON with `swarm` replaced by the values that it drew in one run.
 pub fn with_drawn_options(scenario: &Value, report: &RunReport) -> Value {
-    let options = report.options.iter();
-    with_drawn_values(
-        scenario,
-        options.filter_map(|(key, value)| Some((key.strip_prefix("drawn ")?, value.as_str()))),
-    )
-}
-
-/// Like [`with_drawn_options`], for the JSON pointers and values of [`Scenario::drawn`](scenario::Scenario::drawn).
-pub fn with_drawn_values<'a>(scenario: &Value, drawn: impl Iterator<Item = (&'a str, &'a str)>) -> Value {
     let mut fixed = scenario.clone();
-    for (pointer, value) in drawn {
-        let Some((parent, key)) = pointer.rsplit_once('/') else { continue };
+    for (option, value) in &report.options {
+        let Some((parent, key)) = option.strip_prefix("drawn ").and_then(|at| at.rsplit_once('/')) else {
+            continue;
+        };
         let value: Value = serde_json::from_str(value).unwrap_or(Value::Null);
         let key = key.replace("~1", "/").replace("~0", "~");
         match fixed.pointer_mut(parent) {
