@@ -74,7 +74,8 @@ impl ScenarioRunner {
         }
 
         // A node may refuse the settings or the release that a step has given it.
-        let is_reconfigured = self.setting_changes.iter().any(|(name, _)| *name == node.name);
+        let is_reconfigured =
+            self.setting_changes.iter().any(|(name, changes)| *name == node.name && !changes.is_empty());
         if incident.is_starting && (is_reconfigured || was_downgraded(world, proc)) {
             return true;
         }

@@ -33,6 +33,9 @@ pub(super) fn inspect(
     let Some(leader) = nodes.iter().find(|node| node.view.is_active_controller()) else { return };
     let cluster =
         LedCluster { runner, world, nodes, leader, leader_end: leader.view.quorum_member().log_end };
+    if cluster.calm_time(leader).is_none() {
+        return;
+    }
 
     inspection.checkers.push(Checker::BrokerFollowsMetadata);
     // A broker that has never been unfenced may have a wrong address or password.

@@ -70,6 +70,7 @@ impl ScenarioRunner {
 
     fn await_overdue_work(&mut self, sim: &mut Simulation) -> Result<(), RunFailure> {
         let began = sim.world().now();
+        let changed_at = self.observer.node_lives.changed_at;
         let Inspection { undone: mut overdue, checkers } = self.inspect_nodes(sim.world());
         self.background_checkers.extend(checkers);
         overdue.retain(|work| work.is_overdue);
@@ -81,6 +82,8 @@ impl ScenarioRunner {
             self.time_limit = Duration(self.time_limit.0.saturating_add(interval));
             self.run_for(sim, interval)?;
 
+            // A change during this wait, such as a preferred election, does not excuse work that was overdue before.
+            self.observer.node_lives.changed_at = changed_at;
             let now = sim.world().now();
             let undone = self.inspect_nodes(sim.world()).undone;
             overdue.retain(|work| undone.iter().any(|still| still.identity() == work.identity()));

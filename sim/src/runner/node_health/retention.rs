@@ -3,10 +3,11 @@
 use broker_core::config::{Dynamic, NodeConfig};
 use broker_core::log::{LogConfig, PartitionDirKind, parse_dir_name};
 use checkers::{Checker, Observation, Subject};
+use history::run::How;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::disk::Files;
-use world::{LogView, SimTime, World};
+use world::{FaultKind, LogView, SimTime, World};
 
 use super::{InspectedNode, Inspection, UndoneWork, WORKING_TIME, age, batches, segments};
 use crate::runner::ScenarioRunner;
@@ -77,7 +78,13 @@ fn undisturbed_time(
         return None;
     }
 
-    let calm = runner.calm_time(world, runner.observer.outages.history.faults_of(broker.proc))?;
+    // The broker goes by the timestamps in its memory, which damaged segments no longer show.
+    let history = &runner.observer.outages.history;
+    if history.faults_of(broker.proc).any(|fault| matches!(fault.how, How::Disk(FaultKind::BitFlip(..)))) {
+        return None;
+    }
+
+    let calm = runner.calm_time(world, history.faults_of(broker.proc))?;
     Some(calm.min(scheduled))
 }
 
