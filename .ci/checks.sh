@@ -125,7 +125,7 @@ check plans-shortcuts 90 "checked python" "
   $judge_plans shortcuts one-replica two-replicas-unclean no-idempotence combined-controllers two-racks \
     three-racks-one-controller two-racks-and-a-witness version-4.0 --jobs 2
   $judge_plans division two-racks two-replicas-acks-1"
-check plans-on-kafka 60 "checked python java" "$judge_plans kafka two-replicas-acks-1 two-replicas-unclean version-3.9"
+check plans-on-kafka 60 "checked python java" "$judge_plans kafka two-replicas-acks-1 min-isr-2-unclean version-3.9"
 check plans-and-chaos 180 "checked python" "tests/judge_of_plans/plans-and-chaos $checked --jobs 2"
 
 job nightly lints

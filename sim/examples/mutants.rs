@@ -62,8 +62,12 @@ fn main() -> ExitCode {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
             .parent()
             .expect("the crate directory is inside the workspace");
-        std::fs::write(root.join("docs/mutants.md"), hunt::document(&found))
-            .expect("docs/mutants.md can be written");
+        let page = root.join("docs/mutants.md");
+        let previous = std::fs::read_to_string(&page).expect("docs/mutants.md can be read");
+
+        // Only the text above the first section is generated.
+        let sections = previous.find("\n## ").map_or("", |start| &previous[start..]);
+        std::fs::write(&page, hunt::document(&found) + sections).expect("docs/mutants.md can be written");
     }
     println!("{} mutants, {missed} not caught", found.len());
     ExitCode::from(u8::from(missed > 0))

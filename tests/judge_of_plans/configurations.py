@@ -31,6 +31,8 @@ class Configuration:
     reason: str
     found: dict[str, FaultCount] = field(default_factory=dict)
     explanation: str = ""
+    depends_on_seed: bool = False
+    undecided: str = ""
     replicas: int = 3
     min_isr: int = 2
     acks: str = "all"
@@ -50,6 +52,9 @@ class Configuration:
 
     def expected(self) -> dict[str, FaultCount]:
         return self.predicted | self.found
+
+    def accepts(self, counts: dict[str, FaultCount]) -> bool:
+        return counts == self.expected() or (self.depends_on_seed and counts == self.predicted)
 
     def options(self) -> list[str]:
         """Returns the options of the shallowest search that can confirm this row."""

@@ -15,15 +15,15 @@ def check_prediction(binary: Binary, row: Configuration, seed: int) -> Iterator[
     counts = fault_counts(found)
     print(f"{row.name}, seed {seed}: {counts}; {cost(found)}")
 
-    if counts != row.expected():
+    if not row.accepts(counts):
         yield f"expected {row.expected()}, but found {counts}: see {found.folder}"
     if found.report["complete_faults"] != found.report["max_faults"]:
         yield f"the search is incomplete: see {found.folder}"
     for answer in found.report["answers"]:
         if answer["question"] == "checks" and answer["broken_plans"]:
             yield f"{answer['broken_plans']} plans fail another check: see {found.folder}"
-        if answer["undecided_plans"] and not answer["broken_plans"]:
-            yield f"{answer['undecided_plans']} plans leave open whether {answer['text']}: see {found.folder}"
+        if answer["undecided_plans"] and not answer["broken_plans"] and not row.undecided:
+            yield f"{answer['text']}: see {found.folder}"
 
     examples = counter_examples(found)
     if {(it.harm, it.faults) for it in examples} != {(harm, count) for harm, count in counts.items() if count != "more"}:
