@@ -170,3 +170,23 @@ fn cloned_plan_is_the_run_of_its_file() {
         assert_eq!(Some(report.counts()), result.summary.counts, "{}", result.plan.description);
     }
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn no_wait_is_in_vain_after_a_controller_was_cut_off() {
+    let mut document = orders();
+    document["cluster"]["config"]["initial.broker.registration.timeout.ms"] = 6000.into();
+    let faults = only(&[FaultKind::Kill, FaultKind::Cut], MomentKind::Settled);
+    let search =
+        try_search(&document, &SearchOptions { moments: vec![MomentKind::Election], ..faults }).unwrap();
+
+    // All brokers are fenced in one instant, and broker-1 halts because it cannot register.
+    let description = "cut controller-101 off from everybody; once orders-0 has no leader, kill broker-1; after 8s, \
+                       start broker-1; after 8s, heal the network";
+    let result = results(&search, 2, (1, 1)).find(|it| it.plan.description == description).unwrap();
+    let alone = load(search.counter_example(&result.plan, &[]));
+    let report = runner::run(&alone, &RunOptions::of_seed(SEED)).unwrap().report;
+
+    assert!(result.plan.steps.contains(&json!({ "start": "brokers" })));
+    assert!(report.steps.iter().all(|step| !step.gave_up), "{:?}", report.steps);
+}

@@ -58,16 +58,25 @@ pub fn of_milestones(
         }
         conditions.push(condition(milestone));
 
-        // "The ISR has three members" holds before it has shrunk too, so the earlier changes are awaited first.
-        let earlier = milestones[..=index].iter().map(|(_, earlier)| earlier);
-        let chain = earlier.filter(|earlier| is_of_same_field(earlier, milestone));
-        let mut steps: Vec<Value> = chain.map(|link| timing.wait_for(condition(link))).collect();
+        let mut steps = waits_for_last(&milestones[..=index], timing);
         if !is_instant(milestone) {
             steps.push(wait(timing.spreading));
         }
         moments.push(Moment { kind: kind_of(milestone), phrase: phrase(milestone), steps });
     }
     moments
+}
+
+/// Returns the steps that wait for the last of these milestones.
+///
+/// "The ISR has three members" holds before it has shrunk too, so the earlier changes are awaited first.
+fn waits_for_last(milestones: &[&(SimTime, Milestone)], timing: &Timing) -> Vec<Value> {
+    let (_, last) = milestones.last().expect("a moment has a milestone");
+    let chain: Vec<_> = milestones.iter().filter(|(_, earlier)| is_of_same_field(earlier, last)).collect();
+
+    // No step can see a leader that is replaced in the same instant.
+    let visible = chain.chunk_by(|one, next| one.0 == next.0).filter_map(|instant| instant.last());
+    visible.map(|(_, link)| timing.wait_for(condition(link))).collect()
 }
 
 /// Returns the indexes of the milestones that are moments.

@@ -1,7 +1,7 @@
 //! The tree of plans: the moments, faults and repairs that can follow a branch.
 
 use scenario::Duration;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::baseline::Baseline;
 use super::branch::{Action, Branch, Moment, Repair};
@@ -180,6 +180,25 @@ impl Tree {
         Ok(has_waited && self.executor.visit(branch)?.is_some_and(|state| state.gave_up))
     }
 
+    /// A broker that starts without its controllers halts after a while. The last repair starts it again.
+    fn with_halted_brokers_started(&self, branch: &Branch) -> Result<Branch, SearchError> {
+        let mut branch = branch.clone();
+        let is_controller = |name: &String| {
+            self.executor.base.scenario.cluster.nodes.iter().any(|node| node.controller && node.name == *name)
+        };
+        let hides_controllers =
+            |fault: &Fault| fault.kind().must_last() || fault.nodes().iter().any(is_controller);
+        let may_have_halted = branch.faults.len() > 1 && branch.faults.iter().any(hides_controllers);
+        if !may_have_halted || self.executor.base.has_own_faults() {
+            return Ok(branch);
+        }
+
+        let Some(state) = self.executor.visit(&mut branch)? else { return Ok(branch) };
+        let mut targets = branch.faults.iter().flat_map(Fault::nodes);
+        let has_halted = targets.any(|node| !state.running.contains(node));
+        Ok(branch.then(has_halted.then(|| json!({ "start": "brokers" }))))
+    }
+
     /// Passes each whole plan to `finish` that adds only repairs to `branch`.
     pub fn for_each_ending(
         &self,
@@ -189,7 +208,9 @@ impl Tree {
         let settled = || branch.at(moments::settled(self.timing()));
         if branch.repairs.is_empty() {
             return finish(&match branch.last_action {
-                Action::Repair(_) => branch.then(self.recovery.iter().cloned()),
+                Action::Repair(_) => {
+                    self.with_halted_brokers_started(branch)?.then(self.recovery.iter().cloned())
+                }
                 Action::Fault => settled(),
                 Action::None => branch.then([wait(Duration(CONTROL_SETTLINGS * self.timing().settling.0))]),
             });
