@@ -111,6 +111,9 @@ fn only_role(target: &Target, names: &Names<'_>) -> NodeRole {
             Some("controllers") => NodeRole::Controller,
             _ => NodeRole::Any,
         },
+        Target::FollowerOf(topic, 0) if topic.rsplit('/').next() == Some(METADATA_TOPIC) => {
+            NodeRole::Controller
+        }
         Target::LeaderOf(..) | Target::FollowerOf(..) | Target::CoordinatorOf(_) => NodeRole::Broker,
         Target::ActiveController | Target::ActiveControllerOf(_) => NodeRole::Controller,
         Target::Rack(_) | Target::OutsideClient(_) => NodeRole::Any,
