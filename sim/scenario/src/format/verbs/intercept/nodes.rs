@@ -12,8 +12,10 @@ use crate::syntax::tree::Tree;
 
 /// Returns true if `from` has a node, or if only nodes send one of the requests.
 pub(super) fn are_senders(intercept: &Tree, apis: &[Api], names: &Names<'_>) -> bool {
+    // With outside clients, a name is a `client.id`, even if a node has the same name.
+    let names_node = |name: &str| names.outside_clients.is_none() && names.is_of_nodes(name);
     // A number is the id of a node, and an object is a node reference.
-    let is_node = |item: &Tree| item.text().is_none_or(|name| names.is_of_nodes(name));
+    let is_node = |item: &Tree| item.text().is_none_or(names_node);
     let has_node = intercept.field("from").is_some_and(|from| from.one_or_many().iter().any(is_node));
     apis.iter().filter_map(|api| api.kafka()).any(|api| has_node || !client_apis().contains(&api))
 }
