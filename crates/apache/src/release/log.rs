@@ -8,7 +8,7 @@ const LEVELS: [&str; 6] = ["TRACE ", "DEBUG ", "INFO ", "WARN ", "ERROR ", "FATA
 const MAX_QUOTED_LINES: usize = 4;
 const MAX_QUOTED_CHARS: usize = 400;
 
-/// How the JVM itself reports the end of a thread or of its memory.
+/// The messages with which the JVM reports a dead thread or a lack of memory.
 const JVM_ERRORS: [&str; 2] = ["Exception in thread ", "Terminating due to "];
 /// The words with which Kafka's threads, schedulers and fault handlers report an exception that nothing has handled.
 const UNCAUGHT: [&str; 5] = [

@@ -39,7 +39,7 @@ pub struct LevelRunner<'a> {
     pub survival: &'a mut Survival,
 }
 
-/// What a search carries from one level to the next.
+/// The totals of one search over its levels so far.
 #[derive(Default)]
 struct SearchProgress {
     plans: u64,

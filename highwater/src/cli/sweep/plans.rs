@@ -49,7 +49,7 @@ pub fn sweep(
         wall_seconds: 0.0,
     };
 
-    // What has been found before an error is still reported.
+    // The results from before an error are still reported.
     let mut error = None;
     let mut unmade = None;
     if args.merge.is_empty() {

@@ -8,7 +8,7 @@ use world::{ProcId, SimTime};
 
 use super::{BLOCKS, Fault, How, RunHistory, StepId};
 
-/// What one node needs another for.
+/// The purpose for which one node needs another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeTraffic {
     Replication,
@@ -45,7 +45,7 @@ impl RunHistory {
     /// Begins or continues the fault of an intercept's `step`. One fault covers all hits, which may be countless.
     pub(super) fn on_node_hit(&mut self, at: SimTime, step: StepId, hit: &Hit, receiver: ProcId) {
         let (delay, until) = match hit.action {
-            // What the signal does to its process is a fault of its own.
+            // The effect of the signal on its process is a fault of its own.
             Action::Process { .. } => (Nanos::ZERO, Some(at)),
             Action::Delay { by, .. } => (by, None),
             _ => (BLOCKS, None),

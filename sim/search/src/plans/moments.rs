@@ -96,7 +96,7 @@ fn representatives(milestones: &[&(SimTime, Milestone)], traffic: &Traffic, timi
             let milestone = &milestones[**index].1;
             (partition_of(milestone).map_or(usize::MAX, |key| traffic.rank(key)), kind_of(milestone))
         };
-        // Of equals, the last one tells the state after the burst.
+        // Among changes of equal rank, the last one has the state after the burst.
         chosen.extend(burst.iter().rev().min_by_key(rank));
     }
     chosen.sort_unstable();
