@@ -22,7 +22,7 @@ databases="curl jq postgres redis-server sqlite3"
 languages="python go node java"
 
 build checked 40 "" "cargo build --profile checked --bin highwater"
-build packaged 90 "rust-src musl-gcc" "tools/package/static"
+build packaged 90 "wasm32-unknown-unknown musl-gcc" "tools/package/static"
 build packages 10 "packaged python groff" "rm -rf target/packages && tools/package/build $packaged target/packages"
 build apache-kafka 20 "python java" "cd tests/interop && python3 -c 'import installed; installed.kafka()'"
 

@@ -56,6 +56,12 @@ fn set_stack_size() {
         let option = if is_msvc { "/STACK:" } else { "-Wl,--stack," };
         println!("cargo::rustc-link-arg={option}{STACK_BYTES}");
     }
+
+    // WebAssembly has one thread, which gets the stack of a native simulation's thread.
+    const WASM_STACK_BYTES: usize = 16 << 20;
+    if env::var_os("CARGO_CFG_TARGET_ARCH").is_some_and(|name| name == "wasm32") {
+        println!("cargo::rustc-link-arg=-zstack-size={WASM_STACK_BYTES}");
+    }
 }
 
 /// Returns the folders of the program's crates, from `members` in the workspace's manifest.

@@ -51,13 +51,29 @@ export class Simulator {
       const at = this.#exports.reserve(request.length) >>> 0;
       new Uint8Array(this.#exports.memory.buffer, at, request.length).set(request);
       this.#exports[name]();
-      const response = this.#exports.answer() >>> 0;
-      const length = this.#exports.answer_length() >>> 0;
-      return new TextDecoder().decode(new Uint8Array(this.#exports.memory.buffer, response, length));
+      return this.#response();
     } catch (error) {
+      const assertion = this.#failedAssertion();
       // An instance that has trapped cannot be reused.
       this.#instantiate();
-      return JSON.stringify({ crash: `the simulator stopped: ${error.message}` });
+      return assertion ?? JSON.stringify({ crash: `the simulator stopped: ${error.message}` });
+    }
+  }
+
+  #response() {
+    const at = this.#exports.answer() >>> 0;
+    const length = this.#exports.answer_length() >>> 0;
+    return new TextDecoder().decode(new Uint8Array(this.#exports.memory.buffer, at, length));
+  }
+
+  /** Returns the response that a panic has left before its trap. */
+  #failedAssertion() {
+    try {
+      const response = this.#response();
+      return response.startsWith('{"crash":') ? response : null;
+    } catch {
+      // After a stack overflow, every call traps.
+      return null;
     }
   }
 }

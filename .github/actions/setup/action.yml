@@ -17,7 +17,7 @@ runs:
       env:
         RUST: 1.95.0
       run: |
-        rustup toolchain install "$RUST" --profile minimal --component rust-src --no-self-update
+        rustup toolchain install "$RUST" --profile minimal --target wasm32-unknown-unknown --no-self-update
         rustup default "$RUST"
     # Caches are saved in reverse order, and this one removes from `target` what is not Cargo's. So it comes first.
     - if: inputs.cache != ''

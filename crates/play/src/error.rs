@@ -1,6 +1,7 @@
 //! Why a request has no result, and how the page is told.
 
 use std::any::Any;
+use std::panic::PanicHookInfo;
 
 use scenario::LoadError;
 use serde_json::{Value, json};
@@ -82,6 +83,11 @@ impl From<RunError> for RequestError {
             other => RequestError::plain(other.to_string()),
         }
     }
+}
+
+/// Returns the response to a request that ends in this panic, for a platform on which panics cannot be caught.
+pub fn crash_response(panic: &PanicHookInfo<'_>) -> String {
+    RequestError::Crash(format!("the simulator stopped on an assertion: {panic}")).to_json()
 }
 
 /// Returns the one-based line and column of a byte offset. Columns count characters.

@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 
 use catalog::Catalog;
 use error::RequestError;
+pub use error::crash_response;
 use session::Sessions;
 use work::Work;
 

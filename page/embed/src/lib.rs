@@ -18,10 +18,13 @@ const PAGE: &str = include_str!("../../dist/page.html");
 pub const STYLE: &str = include_str!("../../src/style.css");
 /// The simulator as a WebAssembly module, if this build has it.
 pub const SIMULATOR: Option<&[u8]> = simulator();
+/// The command that installs a build with the simulator, when it is run in a clone.
+pub const ADD_SIMULATOR: &str =
+    "rustup target add wasm32-unknown-unknown; cargo install --locked --path highwater --features simulator";
 
 #[cfg(feature = "simulator")]
 const fn simulator() -> Option<&'static [u8]> {
-    Some(include_bytes!("../../highwater.wasm.xz"))
+    Some(include_bytes!(env!("HIGHWATER_SIMULATOR")))
 }
 
 #[cfg(not(feature = "simulator"))]

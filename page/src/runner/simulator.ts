@@ -27,14 +27,31 @@ export class Simulator {
       const at = this.exports.reserve(bytes.length) >>> 0;
       new Uint8Array(this.exports.memory.buffer, at, bytes.length).set(bytes);
       this.exports[name]();
-      // Memory may have moved while the module ran.
-      const response = this.exports.answer() >>> 0;
-      const length = this.exports.answer_length() >>> 0;
-      return new TextDecoder().decode(new Uint8Array(this.exports.memory.buffer, response, length));
+      return this.response();
     } catch (error) {
+      const assertion = this.failedAssertion();
       // An instance that has trapped cannot be reused.
       this.exports = this.instantiate();
-      return JSON.stringify({ crash: `The simulator stopped: ${error instanceof Error ? error.message : error}` });
+      const crash = `The simulator stopped: ${error instanceof Error ? error.message : error}`;
+      return assertion ?? JSON.stringify({ crash });
+    }
+  }
+
+  private response(): string {
+    // Memory may have moved while the module ran.
+    const at = this.exports.answer() >>> 0;
+    const length = this.exports.answer_length() >>> 0;
+    return new TextDecoder().decode(new Uint8Array(this.exports.memory.buffer, at, length));
+  }
+
+  /** Returns the response that a panic has left before its trap. */
+  private failedAssertion(): string | null {
+    try {
+      const response = this.response();
+      return response.startsWith('{"crash":') ? response : null;
+    } catch {
+      // After a stack overflow, every call traps.
+      return null;
     }
   }
 

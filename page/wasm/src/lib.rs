@@ -6,12 +6,13 @@
 //!    [`schema`] and [`scenarios`] take no request.
 //! 2. The response starts at [`answer`] and is [`answer_length`] bytes long. It is valid until the next call.
 //!
-//! A failed assertion is reported in the response, as in the native program. If the module traps anyway, the
-//! caller creates a new instance.
+//! WebAssembly cannot unwind, so a failed assertion traps. The response is then `{"crash": …}` with its message, or
+//! empty after any other trap. The caller reads the response, and creates a new instance.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 use std::cell::RefCell;
+use std::sync::Once;
 
 use play::{Call, Platform, Simulator};
 
@@ -78,6 +79,12 @@ pub extern "C" fn scenarios() {
 }
 
 fn respond(call: Call) {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        std::panic::set_hook(Box::new(|panic| ANSWER.set(play::crash_response(panic).into_bytes())));
+    });
+    ANSWER.take();
+
     let request = REQUEST.take();
     ANSWER.set(SIMULATOR.with(|simulator| simulator.respond(call, &request)).into_bytes());
 }

@@ -346,7 +346,8 @@ fn install_panic_hook() {
     ONCE.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            if IN_WORLD.get() {
+            // A panic that aborts, as in WebAssembly, never reaches a report.
+            if IN_WORLD.get() && cfg!(panic = "unwind") {
                 PANIC_LOCATION.set(info.location().map(|at| format!("{}:{}", at.file(), at.line())));
                 PANIC_MESSAGE.set(Some(panic_message(info.payload()).to_owned()));
             } else {
