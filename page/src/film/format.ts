@@ -1,6 +1,7 @@
 /** The film's file format, described in `docs/film.md`. Only the fields that the page reads are declared. */
 
 import type { FilmDetails } from "./details.ts";
+import type { FilmMechanism } from "./mechanism.ts";
 import type { Outage, Story, TriedChange } from "./story.ts";
 
 /** A delta-encoded column: each entry is the difference from the previous value. */
@@ -46,7 +47,7 @@ export interface FilmFact {
   readonly verb?: string;
 }
 
-export interface Film extends FilmDetails {
+export interface Film extends FilmDetails, FilmMechanism {
   readonly film: number;
   readonly scenario: {
     readonly name: string;

@@ -10,7 +10,19 @@ import { type Failure, failureOf, type Runner } from "../runner/runner.ts";
 export type Input =
   | Act
   | { readonly kind: "cut_from_nodes"; readonly target: string }
-  | { readonly kind: "send"; readonly target: string; readonly name: string }
+  | { readonly kind: "slow" | "wipe" | "cut_responses"; readonly target: string }
+  /** Without `other`, it heals the links of the target, but not those to a process that is cut off itself. */
+  | { readonly kind: "heal_link"; readonly target: string; readonly other?: string }
+  | { readonly kind: "hold" | "release"; readonly target: string; readonly api: string }
+  | {
+      readonly kind: "send";
+      readonly target: string;
+      readonly name: string;
+      readonly key?: string;
+      readonly partition?: number;
+    }
+  | { readonly kind: "acks"; readonly target: string; readonly acks: string }
+  | { readonly kind: "next_change" | "preferred_election" }
   | { readonly kind: "lines"; readonly text: string }
   | { readonly kind: "interrupt" | "end_of_input" }
   | { readonly kind: "edited"; readonly path: string; readonly text: string }
@@ -50,6 +62,10 @@ export interface Screen {
   /** Path and contents of the file that `edit` has opened. */
   readonly edit: readonly [string, string] | null;
   readonly pace: number | null;
+  /** True if the last input was `next_change`, and nothing will change. No time has passed then. */
+  readonly unchanged?: boolean;
+  /** True if the last input was a click that had no effect, so that there is nothing to undo. */
+  readonly refused?: boolean;
   /** "" while there is no cluster. */
   readonly film: string;
 }
