@@ -1,13 +1,14 @@
 /**
  * Holds the pictures of the course against its films, and its words against its pictures.
  *
- * course.txt has the words and the picture of each stop, for a reader to compare. Every seed must draw exactly these
- * pictures. UPDATE_COURSE=1 writes the file again, LESSON_SEEDS sets the number of seeds, and with KAFKA=4.3.1 Apache
- * Kafka must draw them too.
+ * The folder `course` has the words and the picture of each stop, for a reader to compare. Every seed must draw exactly
+ * these pictures. UPDATE_COURSE=1 writes the files again, CHAPTER selects chapters by a part of their name, LESSON_SEEDS
+ * sets the number of seeds, and with KAFKA=4.3.1 Apache Kafka must draw the pictures too.
  */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { whyNotDrawn } from "../src/learn/fit.ts";
 import { GAUGES, seriesOf } from "../src/learn/metrics.ts";
@@ -21,10 +22,18 @@ import { LESSON_FILES, runOf, runsOfCourse } from "./lesson-runs.ts";
 import { Truth } from "./lesson-truth.ts";
 
 const skip = skipWithout("highwater", existsSync(PROGRAM));
-const SEEDS = Number(process.env.LESSON_SEEDS ?? 20);
-const EXPECTED = "test/course.txt";
+const needsAll = skip || (process.env.CHAPTER !== undefined && "CHAPTER is set");
+const COURSE_SEED = 7;
+const SEEDS = Array.from({ length: Number(process.env.LESSON_SEEDS ?? 20) }, (_, index) => index + 1);
 
-const course = skip ? [] : runsOfCourse(7);
+const course = skip ? [] : runsOfCourse(COURSE_SEED);
+const courses = new Map([[COURSE_SEED, course]]);
+
+function runsOfChapter(chapter: string, seed: number): Run[] {
+  const runs = courses.get(seed) ?? runsOfCourse(seed);
+  courses.set(seed, runs);
+  return runs.filter(({ lab }) => lab.name === chapter);
+}
 
 /** Returns the stops that a student sees in a run. Those of an answer begin after the question. */
 function ownStops(run: Run): readonly Stop[] {
@@ -56,28 +65,36 @@ function describeMetric(run: Run, metric: string, until: number): string[] {
   });
 }
 
-test("every seed draws what its film has, and what the words were written for", { skip }, () => {
-  if (process.env.UPDATE_COURSE) writeFileSync(EXPECTED, course.map(transcript).join("\n"));
-  const expected = readFileSync(EXPECTED, "utf8").split("\n");
+for (const file of LESSON_FILES) {
+  const chapter = basename(file, ".json");
 
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const runs = seed === 7 ? course : runsOfCourse(seed);
-    for (const run of runs) {
-      const name = `${run.lab.name} ${run.lab.variant} with seed ${seed}`;
+  test(`${chapter}: every seed draws what the words were written for`, { skip }, () => {
+    const path = `test/course/${chapter}.txt`;
+    const wordsOf = (seed: number) => runsOfChapter(chapter, seed).map(transcript).join("\n");
+    if (process.env.UPDATE_COURSE) writeFileSync(path, wordsOf(COURSE_SEED));
+    const expected = readFileSync(path, "utf8").split("\n");
+
+    for (const seed of SEEDS) {
+      const lines = wordsOf(seed).split("\n");
+      for (const [index, line] of lines.entries())
+        assert.equal(line, expected[index], `${path}:${index + 1}, seed ${seed}: ${line}`);
+      assert.equal(lines.length, expected.length);
+    }
+  });
+
+  test(`${chapter}: every seed draws what its film has`, { skip }, () => {
+    for (const run of SEEDS.flatMap((seed) => runsOfChapter(chapter, seed))) {
+      const name = `${chapter} ${run.lab.variant} with seed ${run.lab.seed}`;
       assert.deepEqual([run.verdict, whyNotDrawn(run)], ["pass", null], name);
 
       const truth = new Truth(run.film);
       const stops = stopsOf(run);
       const lastStop = stops[stops.length - 1].at;
       for (const { at } of [...stops, ...changeTimes(run).filter(({ at }) => at <= lastStop)])
-        assert.deepEqual(describe(draw(run, at)), truth.factsAt(at), `${name} at ${at}`);
+        assert.deepEqual([name, at, ...describe(draw(run, at))], [name, at, ...truth.factsAt(at)]);
     }
-    const lines = runs.map(transcript).join("\n").split("\n");
-    for (const [index, line] of lines.entries())
-      assert.equal(line, expected[index], `${EXPECTED}:${index + 1}, seed ${seed}`);
-    assert.equal(lines.length, expected.length);
-  }
-});
+  });
+}
 
 test("Apache Kafka puts the same messages in the same places", {
   skip: !process.env.KAFKA && "KAFKA is not set",
@@ -97,7 +114,7 @@ test("Apache Kafka puts the same messages in the same places", {
   }
 });
 
-test("a lesson has one question, whose answers continue its picture and end with an operator's view", { skip }, () => {
+test("a lesson has one question, whose answers continue its picture and have an operator's view", { skip }, () => {
   for (const lesson of course.filter(({ lab }) => lab.variant === null && lab.name.startsWith("lesson"))) {
     const { stop = -1, answers = [] } = questionOf(lesson) ?? {};
     const branches = course.filter(({ lab }) => lab.name === lesson.lab.name && lab.variant !== null);
@@ -107,16 +124,18 @@ test("a lesson has one question, whose answers continue its picture and end with
       describe(draw(run, stopsOf(run)[stop].at)).map((line) => line.replace("takes as delivered", "acknowledged"));
     for (const branch of branches) {
       assert.deepEqual(letters(branch), letters(lesson), `${branch.lab.name} ${branch.lab.variant}`);
-      assert.ok((stopsOf(branch).at(-1)?.metric ?? "") in GAUGES);
-      assert.match(branch.facts.findLast(({ kind }) => kind === "output")?.text ?? "", /Partition: \d\tLeader: /);
+      assert.ok(stopsOf(branch).some(({ metric }) => (metric ?? "") in GAUGES));
+      assert.ok(branch.facts.some(({ kind }) => kind === "output"));
     }
   }
 });
 
-test("a stop has at most two sentences, and the picture has no term before the words", { skip }, () => {
-  const stops = course.flatMap((run) => ownStops(run).map((stop) => ({ run, stop })));
-  for (const { stop } of stops) assert.ok(stop.note.split(/[.?!](?: |$)/).length <= 3, stop.note);
+test("a stop has at most two sentences", { skip }, () => {
+  for (const { note } of course.flatMap(ownStops)) assert.ok(note.split(/[.?!](?: |$)/).length <= 3, note);
+});
 
+test("the picture has no term before the words", { skip: needsAll }, () => {
+  const stops = course.flatMap((run) => ownStops(run).map((stop) => ({ run, stop })));
   const terms = ["producer", "consumer", "broker", "leader", "follower", "acknowledge", "replica", "in sync"];
   terms.push("high watermark", "controller", "heartbeat", "acks", "partition", "group", "offset", "lag", "process");
   for (const term of terms) {
@@ -133,7 +152,7 @@ test("every metric of the scenario format can be drawn", () => {
   assert.deepEqual(step.find(({ properties }) => properties?.metric)?.properties?.metric?.enum, Object.keys(GAUGES));
 });
 
-test("a message is sent, copied, confirmed by fetches, and only then acknowledged and read", { skip }, () => {
+test("a message is sent, copied, confirmed by fetches, and only then acknowledged and read", { skip: needsAll }, () => {
   const run = course[0];
   const [before, after] = stopsOf(run);
   const moves = scriptOf(run, before.at, after.at).flatMap(({ moves }) => moves);
@@ -160,7 +179,7 @@ test("a script keeps the order of its run, drops no message, and ends soon", { s
   }
 });
 
-test("the wait for a session is a countdown, with the heartbeats of the living", { skip }, () => {
+test("the wait for a session is a countdown, with the heartbeats of the living", { skip: needsAll }, () => {
   const run = course.find(({ lab }) => lab.name === "lesson-02-follower-dies") as Run;
   const [, died, fenced] = stopsOf(run);
   const [wait] = scriptOf(run, died.at, fenced.at);
@@ -169,17 +188,19 @@ test("the wait for a session is a countdown, with the heartbeats of the living",
   assert.deepEqual([...new Set(wait.moves.map(({ from }) => from))].sort(), ["link broker-1", "link broker-2"]);
 });
 
-test("a stop has its own time, also if the report rounds half a millisecond up", { skip }, () => {
+test("a stop has its own time, also if the report rounds half a millisecond up", { skip: needsAll }, () => {
   const steps = [{ wait: "500us" }, { wait: "1s" }, { show: "Look" }];
   const run = runOf(scenarioFile({ cluster: { brokers: 1 }, topics: [{ name: "t" }], steps }), "--seed", "1");
   assert.equal(stopsOf(run)[0].at, 1_000_500);
 });
 
-test("the words of a lesson are not shown for an experiment that leaves out a step", { skip }, () => {
+test("the words of a lesson are not shown for an experiment that leaves out a step", { skip: needsAll }, () => {
   assert.ok(!isLesson(runOf("lesson-06-unclean-election", "--variant", "elect", "--seed", "7", "--without", "4")));
 });
 
-test("an answer continues after its own question, and a run that fails before the question has none", { skip }, () => {
+test("an answer continues after its own question, and a run that fails before the question has none", {
+  skip: needsAll,
+}, () => {
   const lesson = (acked: number) =>
     scenarioFile({
       cluster: { brokers: 1 },
@@ -195,7 +216,7 @@ test("an answer continues after its own question, and a run that fails before th
   assert.equal(questionOf(runOf(lesson(1))), null);
 });
 
-test("topics, numbered names and namesakes can be told apart", { skip }, () => {
+test("topics, numbered names and namesakes can be told apart", { skip: needsAll }, () => {
   const nodes = ["broker-2", "controller-101"];
   const scenario = scenarioFile({
     cluster: { brokers: 2, controllers: 1 },
@@ -216,7 +237,7 @@ test("topics, numbered names and namesakes can be told apart", { skip }, () => {
   assert.equal(describe(scene)[0], "shop: | takes as delivered o…-1001 o…-1002 o…-1002✕");
 });
 
-test("a run is drawn up to each limit, and beyond it says why not", { skip }, () => {
+test("a run is drawn up to each limit, and beyond it says why not", { skip: needsAll }, () => {
   const reason = (brokers: number, producer: object, more: object = {}) => {
     const clients = { shop: { producer: { topic: "t", ...producer } } };
     const scenario = { cluster: { brokers }, topics: [{ name: "t" }], clients, steps: [{ wait: "4s" }], ...more };

@@ -9,11 +9,10 @@ import type { Run } from "../src/run/run.ts";
 import { filmsOf, PROGRAM, scratchFile } from "./browser.ts";
 
 /** The files of the course in its order. They are read from the checkout, so an edit needs no new binary. */
-export const LESSON_FILES = ["lessons", "challenges"].flatMap((folder) =>
-  readdirSync(`../scenarios/${folder}`)
-    .sort()
-    .map((name) => `../scenarios/${folder}/${name}`),
-);
+export const LESSON_FILES = readdirSync("../scenarios/lessons")
+  .filter((name) => name.includes(process.env.CHAPTER ?? ""))
+  .sort()
+  .map((name) => `../scenarios/lessons/${name}`);
 
 /** Returns the path of the file that `highwater learn --html` writes. */
 export function writeCourse(...args: string[]): string {

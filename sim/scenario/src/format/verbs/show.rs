@@ -34,6 +34,15 @@ const METRICS: &[&str] = &[
     "UncleanLeaderElectionsPerSec",
     "record-retry-total",
     "LAG",
+    "AtMinIsrPartitionCount",
+    "IsrShrinksPerSec",
+    "LeaderCount",
+    "PreferredReplicaImbalanceCount",
+    "ActiveControllerCount",
+    "ActiveBrokerCount",
+    "FencedBrokerCount",
+    "current-epoch",
+    "record-error-total",
 ];
 
 /// Keys that can accompany `show`.
@@ -48,7 +57,7 @@ pub(super) const EXTRA_KEYS: [Field; 3] = [
         "metric",
         Schema::Words(METRICS),
         "show: Draws a chart of this metric in place of the cluster. The lesson also shows the output of \
-         the commands that have run since the previous `show` step.",
+         the commands that have run since the previous stop with a `metric`.",
     ),
     opt(
         "challenge",
