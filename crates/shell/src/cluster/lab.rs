@@ -354,6 +354,14 @@ impl Lab {
         targets.filter(|name| self.cluster_of(name).or(self.named_cluster(name)).is_some()).count()
     }
 
+    /// Returns the number of steps that have started a node.
+    pub fn node_start_count(&self) -> usize {
+        let is_start =
+            |step: &&SessionStep| matches!(step, SessionStep::Start(_) | SessionStep::StartWith(..));
+        let targets = self.steps.iter().filter(is_start).filter_map(SessionStep::target);
+        targets.filter(|name| self.cluster_of(name).or(self.named_cluster(name)).is_some()).count()
+    }
+
     /// True if all steps after the first `steps` are waits.
     pub fn only_waited_since(&self, steps: usize) -> bool {
         self.steps.iter().skip(steps).all(|session_step| matches!(session_step, SessionStep::Wait(_)))

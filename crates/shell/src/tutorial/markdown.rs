@@ -99,6 +99,17 @@ impl Part {
     }
 }
 
+/// True if a text has a fenced code block, and is no script that writes one with a here-document.
+pub fn has_fenced_block(text: &str) -> bool {
+    let mut events = Parser::new(text).into_offset_iter();
+    let first = events.find(|(event, range)| {
+        // Plain text underlines its headings with tildes, so a fence of tildes must name a language.
+        matches!(event, Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info)))
+            if !info.is_empty() || text[range.clone()].trim_start().starts_with('`'))
+    });
+    first.is_some_and(|(_, range)| !text.starts_with("#!") && !text[..range.start].contains("<<"))
+}
+
 /// Returns the parts of a text whose lines end with LF. Blocks in lists and quotations count too.
 pub fn parts(text: &str) -> Vec<Part> {
     let (mut parts, mut current) = (Vec::new(), None::<Block>);
@@ -204,6 +215,20 @@ mod tests {
             "14 End",
         ];
         assert_eq!(parts(text).iter().map(describe).collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn markdown_is_recognised_by_a_fenced_block() {
+        for (text, expected) in [
+            ("Run:\n```\nls\n```\n", true),
+            ("1. Run:\n   ~~~sh\n   cat <<EOF\n   ~~~\n", true),
+            ("# A comment\n\n    ls\n", false),
+            ("Title\n~~~~~\nls\n", false),
+            ("cat > README.md <<'EOF'\n```\nls\n```\nEOF\n", false),
+            ("#!/bin/sh\necho '\n```\n'\n", false),
+        ] {
+            assert_eq!(has_fenced_block(text), expected, "{text}");
+        }
     }
 
     #[test]

@@ -149,6 +149,7 @@ impl FileKind {
             "properties" => FileKind::Properties,
             "tf" => FileKind::Configuration,
             _ if has_cluster_extension(path) && !text.starts_with(['{', '/']) => FileKind::Configuration,
+            _ if !text.starts_with(['{', '/']) && shell::Sheet::is_markdown(text) => FileKind::Sheet,
             _ => FileKind::Unknown,
         }
     }

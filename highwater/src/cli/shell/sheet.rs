@@ -7,14 +7,17 @@ use shell::{MAX_FILE_BYTES, Reply, Sheet, Shell};
 
 use super::folder::read_text;
 use super::{out, show};
+use crate::cli::input::FileKind;
 use crate::cli::usage_error;
 
-/// True for a lab sheet, by the extension of its file.
+/// True for a lab sheet, by the extension of its file or by its content.
 pub fn is_sheet(path: &Path) -> bool {
-    is_markdown(path) || has_extension(path, &["txt", "sh"])
+    has_markdown_name(path)
+        || has_extension(path, &["txt", "sh"])
+        || FileKind::of_path(path) == FileKind::Sheet
 }
 
-fn is_markdown(path: &Path) -> bool {
+fn has_markdown_name(path: &Path) -> bool {
     has_extension(path, &["md", "markdown", "mdx"])
 }
 
@@ -26,7 +29,8 @@ fn has_extension(path: &Path, extensions: &[&str]) -> bool {
 /// Reads a sheet. A file that is not Markdown is one block of commands.
 pub fn read(path: &Path) -> Result<Sheet, String> {
     let text = read_text(path).map_err(|error| format!("error: {}: {error}", path.display()))?;
-    let sheet = if is_markdown(path) { Sheet::new(&text) } else { Sheet::plain(&text) };
+    let is_markdown = has_markdown_name(path) || Sheet::is_markdown(&text);
+    let sheet = if is_markdown { Sheet::new(&text) } else { Sheet::plain(&text) };
     if !sheet.has_code() {
         let path = scenario::text::quote_path(path);
         return Err(format!(

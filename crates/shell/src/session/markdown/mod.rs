@@ -4,6 +4,7 @@ mod blocks;
 mod files;
 mod instructions;
 mod mentions;
+mod settle;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -42,6 +43,8 @@ pub struct Sheet {
     commands: Vec<Command>,
     /// The jobs that read from their terminal and have not got a line.
     unfed: Vec<TaskId>,
+    /// The number of starts of nodes after which the cluster has had time to settle.
+    node_starts: usize,
     files: files::SheetFiles,
     mentions: Mentions,
     summary: Summary,
@@ -58,6 +61,11 @@ impl Sheet {
     /// Reads Markdown.
     pub fn new(text: &str) -> Sheet {
         Sheet { is_markdown: true, parts: markdown::parts(&unix_lines(text)).into(), ..Sheet::default() }
+    }
+
+    /// True if a text is Markdown by its content, whatever the name of its file.
+    pub fn is_markdown(text: &str) -> bool {
+        markdown::has_fenced_block(&unix_lines(text))
     }
 
     /// Takes all lines of a text as one block of commands.
@@ -91,6 +99,7 @@ impl Sheet {
             self.run_line(shell, number, &line);
         } else if let Some(part) = self.parts.pop_front() {
             shell.host.forget_notes();
+            self.settle_cluster(shell);
             self.settle_mentions(shell, Reach::Lines);
             if let Some(line) = part.broken_fence().filter(|_| self.is_markdown) {
                 let text = "this fence opens or closes no block, so text and code may be swapped from here; \

@@ -233,3 +233,23 @@ fn an_unknown_program_in_a_shell_block_is_listed() {
                 ```sh\n$ kafka-console-consumer @\nworld\n```";
     check(text, &[], "");
 }
+
+#[test]
+fn the_cluster_settles_after_a_block_that_starts_a_node() {
+    let create = "kafka-topics @ --create --replica-assignment 1:2:3";
+    let describe = "kafka-topics @ --describe";
+    for end in ["stop", "kill"] {
+        let restart = format!("```sh\n{create}\ndocker {end} broker-3\ndocker start broker-3\n```\n");
+        check(
+            &format!("{restart}Vent litt.\n```sh\n{describe}\n```\n"),
+            &["until it had settled", "Isr: 1,2,3"],
+            "",
+        );
+    }
+}
+
+#[test]
+fn no_time_passes_after_a_block_that_only_kills_a_node() {
+    let kill = "```sh\nkafka-topics @ --create --replica-assignment 1:2:3\ndocker kill broker-3\n```\n";
+    check(&format!("{kill}```sh\nstatus\n```\n"), &["1,2,3        1,2,3"], "");
+}

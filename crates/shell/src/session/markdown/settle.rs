@@ -1,0 +1,73 @@
+//! Lets the cluster settle after a block that has started a node.
+//!
+//! A reader needs a while to get to the next block, and sheets rely on that, whether or not their text says so.
+
+use sim::runner::environment::view::SimView;
+use sim::runner::steps::evaluate::View;
+use world::ProcState;
+
+use super::{Sheet, Shell};
+use crate::cluster::lab::Lab;
+
+/// The time between two looks at the cluster, in nanoseconds.
+const POLL_INTERVAL: u64 = 500_000_000;
+/// This gives 30 s, in which a killed broker's old session expires, and the broker registers and catches up.
+const MAX_POLLS: u64 = 60;
+
+impl Sheet {
+    /// Lets time pass if a node has started since the last call, until the cluster has taken it in.
+    pub(super) fn settle_cluster(&mut self, shell: &mut Shell) {
+        let starts = shell.host.lab.as_ref().map_or(0, Lab::node_start_count);
+        let earlier_starts = std::mem::replace(&mut self.node_starts, starts);
+        if starts <= earlier_starts || !is_settling(shell) {
+            return;
+        }
+
+        shell.snapshot_before("the wait for the cluster");
+        let mut polls = 0;
+        while polls < MAX_POLLS && is_settling(shell) {
+            shell.host.advance(POLL_INTERVAL);
+            shell.reap_jobs();
+            polls += 1;
+        }
+
+        let seconds = (polls * POLL_INTERVAL) as f64 / 1e9;
+        let outcome = if is_settling(shell) { "but it has not settled" } else { "until it had settled" };
+        shell
+            .host
+            .note(&format!("line {}: waited {seconds} s for the cluster, {outcome}", self.command_line));
+    }
+}
+
+fn is_settling(shell: &Shell) -> bool {
+    let Some(lab) = &shell.host.lab else { return false };
+    let mut is_settling = false;
+    lab.for_each_view(|view| is_settling |= has_majority(lab, view) && has_joining_node(lab, view));
+    is_settling
+}
+
+fn is_reachable(lab: &Lab, node: &str) -> bool {
+    matches!(lab.node_state(node), ProcState::Starting | ProcState::Running)
+        && !lab.disconnected.contains(node)
+}
+
+/// A sheet may start its controllers in several blocks. Until then, waiting only uses up the brokers' time to register.
+fn has_majority(lab: &Lab, view: &SimView<'_>) -> bool {
+    let controllers = || view.runner.scenario.cluster.nodes.iter().filter(|node| node.controller);
+    let reachable = controllers().filter(|node| is_reachable(lab, &node.name)).count();
+    2 * reachable > controllers().count()
+}
+
+/// True if a node is still starting, is fenced, or is out of sync although it has a leader to fetch from.
+fn has_joining_node(lab: &Lab, view: &SimView<'_>) -> bool {
+    let partitions = &view.runner.observer.cluster.partitions;
+    let is_behind = |id: i32| {
+        partitions
+            .values()
+            .any(|state| state.leader >= 0 && state.replicas.contains(&id) && !state.isr.contains(&id))
+    };
+
+    let nodes = view.runner.scenario.cluster.nodes.iter();
+    let mut reachable = nodes.filter(|node| is_reachable(lab, &node.name));
+    reachable.any(|node| view.node_state(&node.name) != "running" || is_behind(node.id))
+}
