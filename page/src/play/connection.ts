@@ -5,6 +5,7 @@
 
 import type { Act } from "../cluster/state.ts";
 import { type Failure, failureOf, type Runner } from "../runner/runner.ts";
+import type { Marks } from "./marks.ts";
 
 /** `Input` in crates/play describes these. */
 export type Input =
@@ -51,6 +52,10 @@ export interface Start {
   readonly seed: string;
   /** A scenario, after whose steps the session begins. Without one, it begins with an idle cluster. */
   readonly text?: string;
+  /** Starts this tab of the chapter in `text`, in place of its steps. */
+  readonly tab?: "type" | "check";
+  /** The name of that chapter, under which `grade` finds its task. */
+  readonly name?: string;
 }
 
 /** The state of a session after an input. */
@@ -107,6 +112,11 @@ export class SessionConnection {
   /** Returns the session as a scenario file, and the digest of a run of it. */
   async scenario(): Promise<SessionScenario> {
     return JSON.parse(await this.request({ wants: "scenario" }));
+  }
+
+  /** Returns the ticks of a session that has started with the tab "check". */
+  async mark(): Promise<Marks> {
+    return JSON.parse(await this.request({ wants: "mark" }));
   }
 
   async completions(line: string): Promise<readonly string[]> {

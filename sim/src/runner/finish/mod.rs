@@ -69,7 +69,7 @@ impl ScenarioRunner {
 
     /// Returns a copy of the runner whose history was validated against the leaders' current logs, as if the run ended
     /// now. Messages in flight and open transactions are not counted as lost.
-    pub(super) fn validated_against_logs(&self, probe: &impl ClusterProbe) -> ScenarioRunner {
+    pub fn validated_against_logs(&self, probe: &impl ClusterProbe) -> ScenarioRunner {
         let mut copy = self.clone();
         copy.check_mirrors(probe);
         copy.for_each_cluster(|runner| runner.validate_against_logs(probe));

@@ -8,6 +8,7 @@ mod outputs;
 mod stated;
 
 use reports::{InvariantKind, InvariantOutcome, InvariantReport};
+use scenario::Invariant;
 use scenario::condition::Input;
 use world::World;
 
@@ -36,11 +37,14 @@ impl Invariants {
 impl ScenarioRunner {
     /// Begins to watch, at time 0.
     pub(super) fn begin_invariants<E: Environment>(&mut self, env: &mut E) {
-        let stated = &self.scenario.invariants;
-        if stated.is_empty() && self.invariants.closures.is_empty() {
-            return;
+        if !self.scenario.invariants.is_empty() || !self.invariants.closures.is_empty() {
+            self.watch_invariants(env, &self.scenario.invariants.clone());
         }
+    }
 
+    /// Watches `stated` from now on. The invariants of a task begin only after its set-up.
+    pub fn watch_invariants<E: Environment>(&mut self, env: &mut E, stated: &[Invariant]) {
+        assert!(!self.invariants.is_active, "all invariants of a run begin together");
         if stated.iter().any(|invariant| invariant.condition.depends_on(Input::Events)) {
             self.observer.changes.new_events = Some(Box::default());
         }
@@ -124,7 +128,7 @@ impl ScenarioRunner {
     }
 
     /// Ends all invariants, once the ledgers are closed.
-    pub(super) fn end_invariants(&mut self, probe: &impl ClusterProbe) {
+    pub fn end_invariants(&mut self, probe: &impl ClusterProbe) {
         if std::mem::take(&mut self.invariants.is_active) {
             self.observer.changes.mark(Input::Cluster);
             self.for_each_invariant(|_| true, |it, runner| it.examine(runner, probe, Look::Last));
@@ -163,7 +167,7 @@ impl ScenarioRunner {
         all
     }
 
-    pub(super) fn invariant_reports(&self) -> Vec<InvariantReport> {
+    pub fn invariant_reports(&self) -> Vec<InvariantReport> {
         let stated = self.invariants.stated.iter().map(|invariant| invariant.report(&self.observer));
         let mut reports: Vec<_> =
             stated.chain(self.invariants.closures.iter().map(WatchedClosure::report)).collect();

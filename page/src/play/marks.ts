@@ -1,0 +1,39 @@
+/** What the simulator says about a task, and the file that a student hands in. crates/shell/src/grade has the other side. */
+
+/** A student's work on one task. The page keeps it as it is, and `highwater grade` replays it. */
+export interface Attempt {
+  /** The name of the chapter. */
+  readonly task: string;
+  readonly seed: string;
+  readonly steps: readonly unknown[];
+}
+
+/** The first rule of a task that the student has broken. `step` is the step as the shell would spell it. */
+export type Forbidden =
+  /** `control` would allow the step. It is null if none would. */
+  | { readonly kind: "step"; readonly step: string; readonly control: string | null }
+  | { readonly kind: "too_many_faults"; readonly step: string; readonly max: number }
+  | { readonly kind: "other_cluster" | "too_long" };
+
+/** The ticks of a task. The labels are those of its file. */
+export interface Marks {
+  readonly solved: boolean;
+  /** `found` is the state at the last check, in English, for the author of a task. */
+  readonly goals: readonly { readonly label: string; readonly reached: boolean; readonly found: string }[];
+  readonly invariants: readonly { readonly label: string; readonly holds: boolean; readonly found: string }[];
+  readonly forbidden: Forbidden | null;
+  /** The faults that the student has caused, for `max_faults`. */
+  readonly faults: number;
+  /** The simulator's error, if the steps could not be replayed. */
+  readonly failed: string | null;
+  readonly attempt: Attempt;
+}
+
+const HAND_IN_VERSION = 1;
+
+/** Returns the name and the text of the file with a student's attempts. It has no results: `grade` works them out. */
+export function handInFile(student: string, attempts: readonly Attempt[]): { file: string; text: string } {
+  const words = student.normalize().match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
+  const handIn = { highwater_hand_in: HAND_IN_VERSION, student: student.trim(), tasks: attempts };
+  return { file: `${[...words, "hand-in"].join("-")}.json`, text: `${JSON.stringify(handIn, null, 2)}\n` };
+}
