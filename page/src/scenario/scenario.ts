@@ -23,14 +23,14 @@ export function readScenario(text: string): Scenario {
   return { ...fields, steps: stepsIn(fields.steps) };
 }
 
-/** Returns the effective scenario, with the variant and the `--set` overrides applied. */
+/** Returns the effective scenario, with the variant and the `--set` overrides applied, and without `chapter`. */
 export function scenarioOf(lab: Pick<Lab, "text" | "variant" | "settings" | "changedText">): Scenario {
   if (lab.changedText !== undefined) {
-    const { variants: _, ...changed } = readScenario(lab.changedText);
+    const { variants: _, chapter: __, ...changed } = readScenario(lab.changedText);
     const mark: JsonObject = lab.settings.includes("/what_if=true") ? { what_if: true } : {};
     return { ...changed, ...mark, steps: stepsFor(stepsIn(changed.steps), lab.variant) };
   }
-  const { variants, ...file } = readScenario(lab.text);
+  const { variants, chapter: _, ...file } = readScenario(lab.text);
   const chosen = lab.variant !== null && isJsonObject(variants) ? variants[lab.variant] : undefined;
   let scenario: JsonObject = file;
   if (isJsonObject(chosen)) {

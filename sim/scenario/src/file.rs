@@ -8,9 +8,11 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::diagnostic::Diagnostic;
 use crate::format::build::{self, Timing};
+use crate::format::chapter::{Chapter, ChapterReader, Tab, TabStart};
 use crate::format::program::ProgramHost;
 use crate::format::saved_failure;
 use crate::format::settings::NodeConfigs;
+use crate::format::step::retain_variant_steps;
 use crate::format::what_if::{Rebuild, ScenarioSource};
 use crate::format::{self, no_effect, override_warnings, overrides, settings, swarm};
 use crate::fragment::Place;
@@ -37,6 +39,7 @@ pub struct ScenarioFile {
     implementation: Implementation,
     /// Those of the scenario without a variant. Most variants have the same, so they are not parsed again.
     node_configs: Arc<NodeConfigs>,
+    chapter: Arc<Chapter>,
     /// Names of the variants, in file order.
     pub variants: Vec<String>,
     /// The permission to run programs, which every scenario of this file inherits. Loading leaves it unset.
@@ -187,6 +190,7 @@ impl ScenarioFile {
             root: Arc::new(root),
             implementation,
             node_configs: Arc::default(),
+            chapter: Arc::default(),
             variants,
             program_host: None,
             observed_nodes: None,
@@ -196,7 +200,30 @@ impl ScenarioFile {
     fn validate(&mut self) -> Result<(), Diagnostic> {
         format::SCENARIO.check(&self.root)?;
         self.node_configs = Arc::new(self.finish_with_configs(&self.root, None, Timing::Checked)?.1);
-        self.variants.iter().try_for_each(|variant| self.build(Some(variant)).map(drop))
+        self.variants.iter().try_for_each(|variant| self.build(Some(variant)).map(drop))?;
+        self.chapter = Arc::new(self.read_chapter()?);
+        Ok(())
+    }
+
+    fn read_chapter(&self) -> Result<Chapter, Diagnostic> {
+        let build = |root: &Tree, variant: Option<&str>, timing: Timing| -> Result<Scenario, Diagnostic> {
+            let (scenario, _) = self.finish_with_configs(root, variant, timing)?;
+            Ok(Scenario { secrets: Secrets::of(&[self.text.as_str()]), ..scenario })
+        };
+        ChapterReader { root: &self.root, text: &self.text, build: &build }.chapter()
+    }
+
+    /// Returns the tabs that the file has as a chapter of a course.
+    pub fn chapter(&self) -> &Chapter {
+        &self.chapter
+    }
+
+    /// Returns the start of a tab, or `None` if the file has no such tab.
+    pub fn start_of(&self, tab: Tab) -> Option<&TabStart> {
+        match tab {
+            Tab::Type => self.chapter.typing.as_ref().map(|typing| &typing.start),
+            Tab::Check => self.chapter.task.as_ref().map(|task| &task.start),
+        }
     }
 
     /// Parses another text for the same path, nodes and permission.
@@ -275,7 +302,7 @@ impl ScenarioFile {
         Secrets::of(&more.into_iter().chain([&self.text]).map(String::as_str).collect::<Vec<_>>())
     }
 
-    /// Like `with_overrides`, but returns a JSON document without `variants` and without the steps of other
+    /// Like `with_overrides`, but returns a JSON document without `variants`, `chapter` and the steps of other
     /// variants.
     pub fn document(
         &self,
@@ -286,6 +313,8 @@ impl ScenarioFile {
         let about = self.about_of(variant);
         let map = document.as_object_mut().expect("a validated scenario is a JSON object");
         map.shift_remove("variants");
+        // Its tabs start from the unchanged file, and may name a node that an override has removed.
+        map.shift_remove("chapter");
         // It describes one run of the unchanged file.
         map.shift_remove(saved_failure::KEY);
         // The document may be saved under another name.
@@ -470,23 +499,4 @@ impl Rebuild for Recipe {
     fn with_text(&self, text: String) -> Result<Scenario, String> {
         self.file.with_text(text).and_then(|file| file.variant(None)).map_err(|error| error.to_string())
     }
-}
-
-/// Removes the steps of other variants, and the `only` and `not_in` keys.
-fn retain_variant_steps(steps: &mut serde_json::Value, variant: Option<&str>) {
-    let Some(list) = steps.as_array_mut() else { return };
-    list.retain_mut(|step| {
-        let Some(step) = step.as_object_mut() else { return true };
-        let names = |value: Option<serde_json::Value>| {
-            let value = value.filter(|v| v.as_array().is_none_or(|list| !list.is_empty()))?;
-            let named = |v: &serde_json::Value| v.as_str().is_some_and(|v| Some(v) == variant);
-            Some(value.as_array().map_or_else(|| named(&value), |list| list.iter().any(named)))
-        };
-        let only = names(step.shift_remove("only"));
-        let not_in = names(step.shift_remove("not_in"));
-        if let Some(inner) = step.get_mut("repeat").and_then(|repeat| repeat.get_mut("steps")) {
-            retain_variant_steps(inner, variant);
-        }
-        only.unwrap_or(true) && !not_in.unwrap_or(false)
-    });
 }

@@ -10,6 +10,7 @@ pub mod broker_addresses;
 pub(crate) mod build;
 pub mod builtin;
 pub(crate) mod caveats;
+pub mod chapter;
 pub(crate) mod client_keys;
 pub(crate) mod clusters;
 pub mod condition;
@@ -142,6 +143,9 @@ pub const SCENARIO_OBJECT: Object = Object {
             "Values that each seed draws at random. Each key is a JSON pointer into this file. Its value is \
              a list of choices, or a range of whole numbers such as `\"3..5\"`.",
         ),
+        chapter::KEY,
+        chapter::LANGUAGE,
+        chapter::LABELS,
     ],
 };
 

@@ -167,6 +167,11 @@ pub(crate) fn apply_variant(root: &mut Tree, variant: &Tree) -> Result<(), Diagn
 /// is added.
 pub(crate) fn set(root: &mut Tree, pointer: &str, span: Range<usize>, value: Tree) -> Result<(), Diagnostic> {
     let parts: Vec<&str> = pointer.split('/').collect();
+    if let ["", "chapter", ..] = &parts[..] {
+        let error =
+            Diagnostic::new(span, "the tabs of a chapter are no part of a run, so a run cannot change them");
+        return Err(error.help("edit \"chapter\" in the file"));
+    }
     if let ["", owner @ .., "topics", index, key] = &parts[..]
         && REPLICAS.contains(key)
         && let Some(owner) = owner.iter().try_fold(&mut *root, |tree, key| tree.field_mut(key))

@@ -60,7 +60,7 @@ pub(crate) static STEP: Schema = Schema::Object(&Object {
           run in order.",
     fields: &KEYS,
 });
-static KEYS: [Field; 69] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 70] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 pub(crate) const COMMON: [Field; 7] = [
@@ -251,4 +251,23 @@ pub fn parse_step(
     names.intercepts.clone_from(defined);
     names.aliases.clone_from(defined);
     step(index, &tree, &mut names, None)
+}
+
+/// Removes the steps of other variants, and the `only` and `not_in` keys.
+pub(crate) fn retain_variant_steps(steps: &mut serde_json::Value, variant: Option<&str>) {
+    let Some(list) = steps.as_array_mut() else { return };
+    list.retain_mut(|step| {
+        let Some(step) = step.as_object_mut() else { return true };
+        let names = |value: Option<serde_json::Value>| {
+            let value = value.filter(|v| v.as_array().is_none_or(|list| !list.is_empty()))?;
+            let named = |v: &serde_json::Value| v.as_str().is_some_and(|v| Some(v) == variant);
+            Some(value.as_array().map_or_else(|| named(&value), |list| list.iter().any(named)))
+        };
+        let only = names(step.shift_remove("only"));
+        let not_in = names(step.shift_remove("not_in"));
+        if let Some(inner) = step.get_mut("repeat").and_then(|repeat| repeat.get_mut("steps")) {
+            retain_variant_steps(inner, variant);
+        }
+        only.unwrap_or(true) && !not_in.unwrap_or(false)
+    });
 }

@@ -18,7 +18,7 @@ use takes::{anchor, takes};
 const PROSE: &str = include_str!("prose.md");
 
 /// The objects that have a top-level section. Any other object follows the first table that uses it.
-const CHAPTERS: [ObjectId; 10] = [
+const CHAPTERS: [ObjectId; 11] = [
     ObjectId::Scenario,
     ObjectId::Cluster,
     ObjectId::Topic,
@@ -29,6 +29,7 @@ const CHAPTERS: [ObjectId; 10] = [
     ObjectId::Invariant,
     ObjectId::Finally,
     ObjectId::Variant,
+    ObjectId::Chapter,
 ];
 
 /// Returns the reference page.

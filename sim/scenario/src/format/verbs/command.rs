@@ -372,7 +372,7 @@ fn tool_line(value: &Tree) -> Result<CommandLine, Diagnostic> {
     )))
 }
 
-fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> {
+pub(crate) fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> {
     tree.map_or(&[][..], Tree::one_or_many).iter().map(pattern).collect()
 }
 

@@ -18,7 +18,7 @@ pub(super) static SHOW: VerbSpec = VerbSpec {
         "Marks a moment at which the animation of a [lesson](lessons.md) stops. This text is the headline \
          there, and the step's `note` appears below it. The step takes 1 µs.",
     ),
-    extra_keys: &["hide", "metric", "challenge"],
+    extra_keys: &["hide", "draw", "metric", "challenge"],
     parse: |verb, _| {
         check_keys(verb.step)?;
         Ok(Verb::Show(read::string(verb.value)?))
@@ -46,12 +46,39 @@ const METRICS: &[&str] = &[
 ];
 
 /// Keys that can accompany `show`.
-pub(super) const EXTRA_KEYS: [Field; 3] = [
+pub(super) const EXTRA_KEYS: [Field; 4] = [
     opt(
         "hide",
-        Schema::List(&Schema::Words(&["roles", "offsets", "isr", "high_watermark", "controller", "acks"])),
+        Schema::List(&Schema::Words(&[
+            "roles",
+            "offsets",
+            "isr",
+            "high_watermark",
+            "controller",
+            "acks",
+            "disk",
+            "epochs",
+            "timers",
+            "controllers",
+            "min-isr",
+            "racks",
+            "offsets-topic",
+        ])),
         "show: The parts of the picture to leave out. They stay hidden until a later `show` step has its \
          own `hide`.",
+    ),
+    opt(
+        "draw",
+        Schema::List(&Schema::Words(&[
+            "disk",
+            "epochs",
+            "timers",
+            "controllers",
+            "min-isr",
+            "racks",
+            "offsets-topic",
+        ])),
+        "show: The details to add to the picture, from this stop on. Default: those that matter in the run.",
     ),
     opt(
         "metric",
@@ -62,7 +89,7 @@ pub(super) const EXTRA_KEYS: [Field; 3] = [
     opt(
         "challenge",
         CHALLENGE,
-        "show: Lets the student continue the run by clicking, until a checker reports a violation.",
+        "show: A short form of a task. The steps so far are its set-up, and a violation is its goal.",
     ),
 ];
 
@@ -111,8 +138,12 @@ pub(crate) fn check_answer(root: &Tree, variant: &Tree) -> Result<(), Diagnostic
 }
 
 fn has_stop(steps: &Tree) -> bool {
-    steps.one_or_many().iter().any(|step| {
-        let repeated = step.field("repeat").and_then(|repeat| repeat.field("steps"));
-        step.field("show").is_some() || repeated.is_some_and(has_stop)
+    find_key(steps.one_or_many(), "show").is_some()
+}
+
+/// Returns the value of a key in the first step that has it, also inside a `repeat`.
+pub(crate) fn find_key<'t>(steps: &'t [Tree], key: &str) -> Option<&'t Tree> {
+    steps.iter().find_map(|step| {
+        step.field(key).or_else(|| find_key(step.field("repeat")?.field("steps")?.one_or_many(), key))
     })
 }
