@@ -6,6 +6,7 @@ import type { Micros } from "../run/spans.ts";
 import { Consumers } from "./film/consumers.ts";
 import { Flights } from "./film/flights.ts";
 import { Groups } from "./film/groups.ts";
+import { timersAt } from "./film/mechanism.ts";
 import { Partitions } from "./film/partitions.ts";
 import { Processes } from "./film/processes.ts";
 import { Producers } from "./film/producers.ts";
@@ -22,12 +23,18 @@ function indexOf(run: Run) {
   });
 }
 
-export function clusterStateAt(run: Run, at: Micros, options: { flights?: boolean } = {}): ClusterState {
+interface Extras {
+  readonly flights?: boolean;
+  /** Keeps all console producers and consumers that have ended. */
+  readonly endedCommands?: boolean;
+}
+
+export function clusterStateAt(run: Run, at: Micros, options: Extras = {}): ClusterState {
   const index = indexOf(run);
   const nodes = index.processes.nodesAt(at);
   const partitions = index.partitions.at(at);
-  const consumers = index.consumers.at(at, partitions);
-  const producers = index.producers.namesAt(at);
+  const consumers = index.consumers.at(at, partitions, options.endedCommands);
+  const producers = index.producers.namesAt(at, options.endedCommands);
   const shown = new Set([...nodes, ...consumers].map(({ name }) => name).concat(producers));
   const others = run.clients
     .filter(({ name }) => !shown.has(name))
@@ -42,6 +49,8 @@ export function clusterStateAt(run: Run, at: Micros, options: { flights?: boolea
     groups: index.groups.at(at, partitions),
     others,
     links,
+    at,
+    timers: timersAt(run.film, at),
     flights: options.flights ? index.flights.at(at) : undefined,
   };
 }

@@ -1,5 +1,8 @@
 /** A snapshot of one or more clusters and their clients: all that the cluster view draws. */
 
+import type { TimerKind } from "../film/mechanism.ts";
+import type { Micros } from "../run/spans.ts";
+
 export type Status = "running" | "starting" | "stopping" | "paused" | "dead" | "stopped";
 
 export interface ClusterState {
@@ -13,6 +16,49 @@ export interface ClusterState {
   readonly links: readonly LinkFault[];
   /** Records on the network. Only slow playback has them. */
   readonly flights?: readonly Flight[];
+  /** The time of the snapshot, if it is of a run. */
+  readonly at?: Micros;
+  /** The timer that expires first comes first. */
+  readonly timers?: readonly TimerState[];
+  /** True if replicas and clients have `letters`, which are then drawn in place of bars and counts. */
+  readonly hasLetters?: boolean;
+}
+
+export interface TimerState {
+  readonly kind: TimerKind;
+  /** The node or client whose time runs out. */
+  readonly process: string;
+  readonly setting: string;
+  readonly started: Micros;
+  readonly deadline: Micros;
+}
+
+/** A message of a small run, which looks the same in the producer, the logs and the consumer. */
+export interface Letter {
+  /** The value of the message's record. */
+  readonly name: string;
+  /** The name as a cell shows it. */
+  readonly label: string;
+  /** Messages with the same key have one colour, and so have those without a key that were sent together. */
+  readonly colour: number;
+  readonly key: string | null;
+}
+
+/** A letter in one place. One that is `pending` is above the high watermark, or waits at a client. */
+export interface Chip {
+  readonly letter: Letter;
+  readonly state: "settled" | "pending" | "lost";
+  /** True if the consumer, or its group, has processed the message before. */
+  readonly isRepeat?: boolean;
+}
+
+/** The most that a log of a topic holds during the whole run, so that letters keep their places between stops. */
+export interface LetterRoom {
+  readonly cells: number;
+  readonly dropped: number;
+  /** In characters. */
+  readonly labelLength: number;
+  readonly keyLength: number;
 }
 
 export interface NodeState {
@@ -30,6 +76,8 @@ export interface NodeState {
   readonly fenced?: boolean;
   /** Other faults in force, in a few words each: `disk full`, `clock is off`. */
   readonly faults?: readonly string[];
+  /** The APIs of its requests that are held back. */
+  readonly held?: readonly string[];
 }
 
 export interface PartitionState {
@@ -39,7 +87,7 @@ export interface PartitionState {
   readonly cluster?: string;
   /** A node id. */
   readonly leader: number | null;
-  readonly epoch: number;
+  readonly epoch?: number;
   readonly isr: readonly number[];
   readonly minIsr?: number;
   readonly replicas: readonly ReplicaState[];
@@ -53,6 +101,10 @@ export interface PartitionState {
   readonly lastStableOffset?: number;
   /** Ranges of open and aborted transactions, sorted. */
   readonly transactions?: readonly (OffsetRange & { readonly state: "open" | "aborted" })[];
+  /** True for a partition of `__consumer_offsets`. Its logs and its epoch are unknown. */
+  readonly holdsOffsets?: boolean;
+  /** Present if its replicas have `letters`. */
+  readonly room?: LetterRoom;
 }
 
 /** The offsets from `first` up to, but not including, `next`. */
@@ -72,12 +124,20 @@ export interface ReplicaState {
   readonly log?: LogState;
   /** True if the broker acts as the leader although the controller has chosen another one. */
   readonly staleLeader?: boolean;
+  readonly letters?: {
+    /** By offset. */
+    readonly cells: readonly (Chip & { readonly offset: number; readonly epoch: number })[];
+    /** The lost messages that it has had and dropped. */
+    readonly dropped: readonly Chip[];
+  };
 }
 
 export interface LogState {
   readonly start: number;
   /** The next offset to be written. */
   readonly end: number;
+  /** The records from this offset on are not on the disk yet. Absent if that is unknown. */
+  readonly flushed?: number;
   /** The leader epochs in which the records were written, sorted. */
   readonly epochs?: readonly EpochRange[];
   /** The last removal of records from the end: a truncation, or a power loss, or a wiped or restored disk. */
@@ -118,6 +178,10 @@ export interface ProducerState {
   readonly waitsFor?: string;
   /** The error of the last message that failed. */
   readonly error?: string;
+  /** With acks=0, a message counts as acknowledged once it is sent. */
+  readonly letters?: Readonly<Record<"acknowledged" | "waiting" | "failed", readonly Chip[]>>;
+  /** True if it has never run so far. */
+  readonly awaitsStart?: boolean;
 }
 
 export interface ConsumerState {
@@ -133,6 +197,16 @@ export interface ConsumerState {
   readonly readsFrom?: string;
   /** The error with which it has failed. */
   readonly error?: string;
+  readonly letters?: {
+    /** True if processing takes time in this run. */
+    readonly isSlow: boolean;
+    readonly processed: readonly Chip[];
+    readonly working: readonly Chip[];
+    /** Those that it had received, and not processed, when it ended. */
+    readonly abandoned: readonly Chip[];
+  };
+  /** True if it has never run so far. */
+  readonly awaitsStart?: boolean;
 }
 
 export interface GroupState {
@@ -142,6 +216,8 @@ export interface GroupState {
   readonly state: string;
   /** The name of a node. */
   readonly coordinator?: string;
+  /** The partition of `__consumer_offsets` that has its commits, and whose leader is its coordinator. */
+  readonly offsetsPartition?: PartitionState;
   readonly committed: readonly { readonly partition: string; readonly offset: number }[];
   /** Records that the group has processed more than once. */
   readonly repeated?: number;

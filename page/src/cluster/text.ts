@@ -16,6 +16,22 @@ export function shorten(text: string, limit: number): string {
   return chars.length > limit ? `${chars.slice(0, limit - 1).join("")}…` : chars.join("");
 }
 
+const WIDE = /[\p{Extended_Pictographic}\p{Ideographic}\p{sc=Hangul}\p{sc=Kana}\p{sc=Hira}]/gu;
+
+/** Returns the number of characters, with emoji and East Asian ones counted twice. */
+export function lengthOf(text: string): number {
+  return [...text].length + (text.match(WIDE)?.length ?? 0);
+}
+
+/** Shortens a message's name, and keeps the number that tells it from others: `Melding 1` becomes `Mel…1`, or `M1`. */
+export function abbreviate(name: string, limit: number): string {
+  if (name.length <= limit) return shorten(name, limit);
+  const number = /\d{1,3}$/.exec(name.slice(-3))?.[0] ?? "";
+  const stem = name.slice(0, name.length - number.length);
+  const room = Math.max(1, limit - number.length);
+  return (room > 3 ? shorten(stem, room) : [...shorten(stem, room + 1)].slice(0, room).join("")) + number;
+}
+
 /** Shortens a name such as `purchases-0` or `shop-250`, and keeps its number. */
 export function shortenNumbered(name: string, limit: number): string {
   if (name.length <= limit) return shorten(name, limit);

@@ -1,7 +1,8 @@
 /** Gives each message of a small run a letter and a colour, which it keeps in the producer, the logs and the consumer. */
 
 import { recordsOf } from "../cluster/film/records.ts";
-import { shortenNumbered } from "../cluster/text.ts";
+import type { Letter } from "../cluster/state.ts";
+import { abbreviate } from "../cluster/text.ts";
 import { type EpochRange, logAt } from "../run/logs.ts";
 import { memoize } from "../run/memoize.ts";
 import { messageName, NEVER } from "../run/messages.ts";
@@ -12,19 +13,11 @@ export const ALPHABET = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
 /** The number of colours in learn.css. */
 const COLOURS = 5;
 /** A longer name is shortened in its cell. */
-const MAX_LABEL_CHARS = 6;
+const MAX_LABEL_CHARS = 10;
 /** The label of a record without a value. */
 const NO_VALUE = "∅";
 
-export interface Letter {
-  /** The value of the message's record. */
-  readonly name: string;
-  /** The name as a cell shows it. */
-  readonly label: string;
-  /** Messages with the same key have one colour, and so have those without a key that were sent together. */
-  readonly colour: number;
-  readonly key: string | null;
-}
+export type { Letter };
 
 export interface SentMessage {
   readonly letter: Letter;
@@ -83,7 +76,7 @@ function labelOf(run: Run, name: string): string {
   const producers = run.clients.filter(({ kind }) => kind === "producer").map((client) => client.name);
   const [, producer, number] = /^(.+)-(\d+)$/.exec(name) ?? [];
   const index = producers.indexOf(producer);
-  if (index < 0) return shortenNumbered(name, MAX_LABEL_CHARS);
+  if (index < 0) return abbreviate(name, MAX_LABEL_CHARS);
   return producers.length === 1 ? number : `${ALPHABET[index]?.toLowerCase()}${number}`;
 }
 
@@ -160,7 +153,11 @@ export function recordsInLog(
   broker: number,
   at: Micros,
 ): { kept: Placed[]; dropped: Placed[] } {
-  const written = placedRecords(run).filter((record) => record.partition === partition && record.appended <= at);
+  // A topic that is created again uses the same offsets and epochs.
+  const deleted = run.partitions[partition].deletions.findLast((time) => time <= at) ?? -Infinity;
+  const written = placedRecords(run).filter(
+    (record) => record.partition === partition && deleted < record.appended && record.appended <= at,
+  );
   const { ranges, lost } = rangesAt(run, partition, broker, at);
   const kept = within(written, ranges).sort((a, b) => a.offset - b.offset);
   return { kept, dropped: within(written, lost).filter((record) => !kept.includes(record)) };

@@ -25,8 +25,6 @@ export function readingsOf(run: Run): readonly Reading[] {
 
     return run.reads.flatMap((read) => {
       const consumer = run.clients.find(({ name }) => name === read.client);
-      if (consumer === undefined) return [];
-
       const process = run.film.processes.indexOf(read.client);
       const { delay = 0, each = 0 } =
         slowReads.find(
@@ -36,7 +34,7 @@ export function readingsOf(run: Run): readonly Reading[] {
             row.partition === read.partition &&
             row.offset === read.first,
         ) ?? {};
-      const ended = consumer.exits.find((at) => at >= read.at) ?? Infinity;
+      const ended = consumer?.exits.find((at) => at >= read.at) ?? Infinity;
       const { broker, records } = sourceOf(run, read);
 
       return records.map((record) => {

@@ -79,10 +79,10 @@ export class Consumers {
   }
 
   /** Returns the scenario's consumers, and the commands that are running. */
-  at(at: Micros, partitions: ReadonlyMap<number, PartitionState>): ConsumerState[] {
-    return this.all
-      .filter(({ name, client }) => client !== undefined || !isDown(this.processes.statusAt(name, at)))
-      .map((consumer) => this.stateOf(consumer, at, partitions));
+  at(at: Micros, partitions: ReadonlyMap<number, PartitionState>, keepsEnded = false): ConsumerState[] {
+    const isShown = ({ name, client, ends }: Consumer) =>
+      client !== undefined || !isDown(this.processes.statusAt(name, at)) || (keepsEnded && ends[0]?.at <= at);
+    return this.all.filter(isShown).map((consumer) => this.stateOf(consumer, at, partitions));
   }
 
   private stateOf(consumer: Consumer, at: Micros, partitions: ReadonlyMap<number, PartitionState>): ConsumerState {

@@ -5,6 +5,7 @@ import type { Run } from "../../run/run.ts";
 import type { Micros } from "../../run/spans.ts";
 import type { GroupState, PartitionState } from "../state.ts";
 import { deliveriesOf } from "./deliveries.ts";
+import { offsetsPartitionAt } from "./mechanism.ts";
 import type { Processes } from "./processes.ts";
 import { countUntil, groupBy, latest } from "./series.ts";
 
@@ -63,6 +64,7 @@ export class Groups {
         cluster: group.cluster,
         state,
         coordinator: this.run.film.processes[latest(group.coordinators, at)?.process ?? -1],
+        offsetsPartition: offsetsPartitionAt(this.run.film, group.name, at),
         committed,
         repeated: countUntil(group.repeated, at),
         skipped: countUntil(group.skipped, at),

@@ -32,6 +32,7 @@ export class Logs {
   private readonly gaps = new Map<number, Gaps[]>();
   private readonly starts;
   private readonly watermarks;
+  private readonly flushes;
   private readonly records;
 
   constructor(run: Run, processes: Processes) {
@@ -52,6 +53,7 @@ export class Logs {
     for (const [replica, removed] of byReplica(rows(film.compactions))) this.gaps.set(replica, gapsOf(removed));
     this.starts = byReplica(rows(film.starts));
     this.watermarks = byReplica(rows(film.watermarks));
+    this.flushes = film.flushed && byReplica(rows(film.flushed));
     this.records = new Records(run);
   }
 
@@ -102,7 +104,16 @@ export class Logs {
       if (gap !== undefined && offset < gap.next) return { removed: true };
       return this.records.find(partition, offset, epochs.findLast(({ first }) => first <= offset)?.epoch ?? -1, at);
     };
-    return { start, end, epochs, truncated: version.truncated, compacted: compactedPart(gaps, start, end), recordAt };
+    const flushed = this.flushes && (current(latest(this.flushes.get(replica), at))?.offset ?? 0);
+    return {
+      start,
+      end,
+      flushed,
+      epochs,
+      truncated: version.truncated,
+      compacted: compactedPart(gaps, start, end),
+      recordAt,
+    };
   }
 }
 

@@ -5,6 +5,7 @@ import type { Film } from "../../film/format.ts";
 import type { Run } from "../../run/run.ts";
 import { type Micros, spanAt } from "../../run/spans.ts";
 import type { LinkFault, NodeState, Status } from "../state.ts";
+import { heldRequestsAt } from "./mechanism.ts";
 import { groupBy, latest } from "./series.ts";
 
 const STATUS_AFTER: Readonly<Record<string, Status>> = {
@@ -81,6 +82,7 @@ export class Processes {
       status: this.statusAt(node.name, at),
       fenced: latest(this.fences.get(`${node.cluster} ${node.id}`), at)?.kind === "fenced",
       faults: inForce.filter(({ process }) => process === node.name).map(({ text }) => text),
+      held: heldRequestsAt(this.run.film, node.name, at),
     }));
   }
 

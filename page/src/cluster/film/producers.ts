@@ -63,10 +63,12 @@ export class Producers {
   }
 
   /** Returns the scenario's producers, the commands that are producing, and the last command that has ended. */
-  namesAt(at: Micros): string[] {
+  namesAt(at: Micros, keepsEnded = false): string[] {
     const { processes } = this;
     const begun = [...this.histories].filter(([name, { sent }]) => !processes.isCommand(name) || sent[0] <= at);
     const names = begun.map(([name]) => name);
+    if (keepsEnded) return names;
+
     const ended = names.filter((name) => processes.isCommand(name) && isDown(processes.statusAt(name, at)));
     const hidden = new Set(ended.sort((a, b) => processes.changedAt(a, at) - processes.changedAt(b, at)).slice(0, -1));
     return names.filter((name) => !hidden.has(name));
@@ -78,7 +80,8 @@ export class Producers {
     const oldest = countUntil(history.allSettled, at);
     const since = history.sent[oldest] ?? at;
     const error = latest(this.errors.get(name), at);
-    const acks = this.acks.get(name);
+    const change = this.run.film.acks_changes?.findLast((change) => change.process === name && change.at <= at);
+    const acks = change?.acks ?? this.acks.get(name);
     const reason = () =>
       obstacle(name, acks, around.partitions.get(history.partitions[oldest]), around) ??
       (error !== undefined && error.at >= since ? texts[error.error] : undefined);
