@@ -10,11 +10,14 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { test } from "node:test";
+import { hasLetters } from "../src/cluster/picture.ts";
 import { whyNotDrawn } from "../src/learn/fit.ts";
 import { GAUGES, seriesOf } from "../src/learn/metrics.ts";
 import { movesOf } from "../src/learn/moves.ts";
-import { changeTimes, durationOf, instantOf, scriptOf } from "../src/learn/script.ts";
-import { isLesson, questionOf, type Stop, stopsOf } from "../src/learn/stops.ts";
+import { type Beat, changeTimes, durationOf, instantOf, scriptOf } from "../src/learn/script.ts";
+import { commandsAt, isLesson, questionOf, type Stop, stopsOf, tellsOfLoss } from "../src/learn/stops.ts";
+import { blocksOf } from "../src/learn/tool-output.tsx";
+import { type Frame, framesBetween } from "../src/run/frames.ts";
 import type { Run } from "../src/run/run.ts";
 import { PROGRAM, scenarioFile, skipWithout } from "./browser.ts";
 import { describe, draw, select, textOf } from "./lesson-drawing.ts";
@@ -115,7 +118,7 @@ test("Apache Kafka puts the same messages in the same places", {
 });
 
 test("a lesson has one question, whose answers continue its picture and have an operator's view", { skip }, () => {
-  for (const lesson of course.filter(({ lab }) => lab.variant === null && lab.name.startsWith("lesson"))) {
+  for (const lesson of course.filter((run) => run.lab.variant === null && isLesson(run))) {
     const { stop = -1, answers = [] } = questionOf(lesson) ?? {};
     const branches = course.filter(({ lab }) => lab.name === lesson.lab.name && lab.variant !== null);
     assert.ok(answers.length >= 2 && branches.length === answers.length, lesson.lab.name);
@@ -124,8 +127,11 @@ test("a lesson has one question, whose answers continue its picture and have an 
       describe(draw(run, stopsOf(run)[stop].at)).map((line) => line.replace("takes as delivered", "acknowledged"));
     for (const branch of branches) {
       assert.deepEqual(letters(branch), letters(lesson), `${branch.lab.name} ${branch.lab.variant}`);
-      assert.ok(stopsOf(branch).some(({ metric }) => (metric ?? "") in GAUGES));
-      assert.ok(branch.facts.some(({ kind }) => kind === "output"));
+      const views = stopsOf(branch).filter(({ metric }) => metric !== null);
+      assert.ok(
+        views.some(({ at }) => commandsAt(branch, at).some(({ lines }) => lines.length > 0)),
+        branch.lab.name,
+      );
     }
   }
 });
@@ -152,24 +158,85 @@ test("every metric of the scenario format can be drawn", () => {
   assert.deepEqual(step.find(({ properties }) => properties?.metric)?.properties?.metric?.enum, Object.keys(GAUGES));
 });
 
-test("a message is sent, copied, confirmed by fetches, and only then acknowledged and read", { skip: needsAll }, () => {
-  const run = course[0];
-  const [before, after] = stopsOf(run);
-  const moves = scriptOf(run, before.at, after.at).flatMap(({ moves }) => moves);
-  const kinds = moves.map(({ kind }) => kind);
+/** Returns the beats that lead to each stop. */
+function scriptsOf(run: Run): Beat[][] {
+  return stopsOf(run).map(({ at }, index, stops) => scriptOf(run, stops[index - 1]?.at ?? 0, at));
+}
 
-  assert.deepEqual([...kinds].sort(), ["ack", "copy", "copy", "fetch", "fetch", "read", "send"]);
-  assert.deepEqual(kinds.slice(0, 2), ["send", "copy"]);
-  assert.ok(kinds.lastIndexOf("fetch") < Math.min(kinds.indexOf("ack"), kinds.indexOf("read")));
-  assert.deepEqual([moves[0].from, moves[0].to, moves[0].letter?.name], ["shop", "orders-0 broker-1 0", "A"]);
+test("the first chapter has one hop for each stop, with every seed", { skip: needsAll }, () => {
+  for (const seed of SEEDS) {
+    const hops = scriptsOf(runsOfChapter("lesson-01-log", seed)[0]).slice(1, 6);
+    const kinds = hops.map((beats) => beats.flatMap(({ moves }) => moves.map(({ kind }) => kind)).join(" "));
+    assert.deepEqual(kinds, ["send", "fetch fetch copy copy", "confirm confirm", "ack", "fetch read"], `seed ${seed}`);
+
+    const [send] = hops[0].flatMap(({ moves }) => moves);
+    assert.deepEqual([send.from, send.to, send.letter?.name], ["shop", "orders-0 broker-1 0", "A"]);
+  }
+});
+
+test("every copy, truncation and read flies as the response to a fetch, which the film has too", { skip }, () => {
+  for (const run of course) {
+    const frames = framesBetween(run, 0, run.end, Infinity);
+    for (const beats of scriptsOf(run)) {
+      const asking = new Set<string>();
+      for (const { moves } of beats) {
+        const responses = moves.filter(({ kind }) => ["copy", "truncate", "read"].includes(kind));
+        for (const { fetcher, partition, from, at } of responses) {
+          const where = `${run.lab.name} ${run.lab.variant}: ${from} to ${fetcher} at ${at}`;
+          const isServed = (frame: Frame) =>
+            frame.from === from.split(" ")[1] && frame.to === fetcher && frame.sent <= at;
+          assert.ok(asking.has(`${fetcher} ${partition}`), where);
+          assert.ok(
+            frames.some((frame) => frame.name === "Fetch answer" && isServed(frame)),
+            where,
+          );
+        }
+
+        for (const { fetcher, partition } of responses) asking.delete(`${fetcher} ${partition}`);
+        for (const { kind, fetcher, partition } of moves)
+          if (kind === "fetch" || kind === "confirm") asking.add(`${fetcher} ${partition}`);
+      }
+    }
+  }
+});
+
+test("the course shows votes and a truncation in flight", { skip: needsAll }, () => {
+  const kinds = course.flatMap((run) =>
+    scriptsOf(run)
+      .flat()
+      .flatMap(({ moves }) => moves.map(({ kind }) => kind)),
+  );
+  assert.ok(kinds.includes("truncate"));
+  assert.equal(kinds[kinds.indexOf("vote") - 1], "candidacy");
+});
+
+test("a headline is red where a loss first appears, whatever its words", { skip: needsAll }, () => {
+  const run = course.find(({ lab }) => lab.name === "lesson-06-unclean-election" && lab.variant === "elect") as Run;
+  const firstLoss = stopsOf(run).findIndex(({ at }) => /\w✕/.test(new Truth(run.film).factsAt(at).join()));
+  assert.deepEqual(
+    [...stopsOf(run).keys()].filter((index) => tellsOfLoss(run, index)),
+    [firstLoss],
+  );
+});
+
+test("a tool's table keeps its columns, and only what the step expects is highlighted", () => {
+  const shown = (lines: string[], pattern: string) =>
+    blocksOf(lines, [pattern]).map((block) =>
+      block.map((row) => row.map(({ text, isNamed }) => (isNamed ? `*${text}` : text)).join("|")),
+    );
+  const table = ["No active members.", "", "GROUP    TOPIC   LAG", "billing  orders  2"];
+
+  assert.deepEqual(shown(table, "/orders +(2)/"), [["No active members."], ["GROUP|TOPIC|LAG", "billing|orders|*2"]]);
+  assert.deepEqual(shown(["\tLeader: 1\tIsr: 1,2"], "Isr: 1"), [["Leader: 1|*Isr: 1,2"]]);
+  assert.deepEqual(shown(["Leader: 1"], "/(?P<rust>1)/"), [["Leader: 1"]]);
 });
 
 test("a script keeps the order of its run, drops no message, and ends soon", { skip }, () => {
-  for (const run of course) {
+  for (const run of course.filter(hasLetters)) {
     for (const [index, { at }] of stopsOf(run).entries()) {
       const from = stopsOf(run)[index - 1]?.at ?? 0;
       const beats = scriptOf(run, from, at);
-      const isMessage = ({ kind }: { kind: string }) => kind !== "heartbeat";
+      const isMessage = ({ kind }: { kind: string }) => !["heartbeat", "fetch", "candidacy"].includes(kind);
       const wanted = movesOf(run).filter((move) => isMessage(move) && from < move.at && move.at <= at);
 
       assert.deepEqual(beats.flatMap(({ moves }) => moves).filter(isMessage), wanted);

@@ -159,7 +159,7 @@ function withReadLetters(run: Run, at: Micros, consumer: ConsumerState): Consume
 }
 
 /** Returns the readings of a message that their consumer, or another member of its group, had processed before. */
-function repeats(run: Run): ReadonlySet<Reading> {
+export function repeats(run: Run): ReadonlySet<Reading> {
   return memoize(run, "repeated readings", () => {
     const ownerOf = ({ consumer }: Reading) => run.clients.find(({ name }) => name === consumer)?.group ?? consumer;
     const identityOf = ({ record }: Reading) => record.message ?? record;

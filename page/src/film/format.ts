@@ -23,6 +23,7 @@ export interface FilmFact {
   readonly elr?: readonly number[];
   readonly reason?: string;
   readonly event?: string;
+  readonly votes?: readonly number[];
   readonly active?: boolean;
   readonly broker?: number;
   readonly from?: number;

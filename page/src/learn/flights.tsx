@@ -1,22 +1,15 @@
 /** Draws what is on its way, over the scene. Screen readers get the stops, and not the motion. */
 
 import { useRef } from "preact/hooks";
+import { label } from "../labels.ts";
 import { LetterChip } from "./chip.tsx";
 import { instant } from "./motion.ts";
 import type { Move } from "./moves.ts";
 
 /** The share of its way after which a dropped move is crossed out, and fades. */
 const DROPPED_AFTER = 0.5;
-/** A flight between two logs bends to the right by this share of its length, so that it covers no cell on its way. */
+/** A flight between logs or between controllers bends by this share of its length, so that it covers none on its way. */
 const BEND = 0.45;
-
-const WORDS: Partial<Record<Move["kind"], string>> = {
-  send: "retry",
-  fetch: "fetch",
-  refusal: "refused",
-  commit: "commit",
-  heartbeat: "♥",
-};
 
 export function Flights() {
   const layer = useRef<HTMLDivElement>(null);
@@ -37,14 +30,19 @@ export function Flights() {
           </div>
         );
       })}
-      {countdown !== null && <div class="countdown">◷ {Math.ceil(countdown / 1e6)} s</div>}
+      {countdown !== null && (
+        <div class="countdown">◷ {label("watch.seconds", { seconds: Math.ceil(countdown / 1e6) })}</div>
+      )}
     </div>
   );
 }
 
 function Cargo({ move: { kind, letter } }: { move: Move }) {
   if (kind === "ack") return <span class="word">✓ {letter?.label}</span>;
-  if (letter === undefined) return <span class="word">{WORDS[kind]}</span>;
+  if (kind === "heartbeat") return <span class="word">♥</span>;
+  if (kind !== "send" && kind !== "copy" && kind !== "read")
+    return <span class="word">{label(`watch.flight_${kind}`, { message: letter?.label ?? "" })}</span>;
+  if (letter === undefined) return <span class="word">{label("watch.flight_retry")}</span>;
   return <LetterChip chip={{ letter, state: kind === "read" ? "settled" : "pending" }} />;
 }
 
@@ -61,7 +59,11 @@ function pointOf(layer: HTMLElement, move: Move, progress: number): { x: number;
 
   const way = move.isDropped ? Math.min(progress, DROPPED_AFTER) : progress;
   const eased = way * way * (3 - 2 * way);
-  const isBetweenLogs = move.kind === "copy" || move.kind === "fetch";
-  const bend = isBetweenLogs ? Math.sin(Math.PI * eased) * BEND * Math.abs(to.y - from.y) : 0;
-  return { x: from.x + (to.x - from.x) * eased + bend, y: from.y + (to.y - from.y) * eased };
+  const bend = Math.sin(Math.PI * eased) * BEND;
+  const isBetweenLogs = move.fetcher !== undefined && move.fetcher !== move.from && move.fetcher !== move.to;
+  const isBetweenControllers = move.kind === "candidacy" || move.kind === "vote";
+  return {
+    x: from.x + (to.x - from.x) * eased + (isBetweenLogs ? bend * Math.abs(to.y - from.y) : 0),
+    y: from.y + (to.y - from.y) * eased - (isBetweenControllers ? bend * Math.abs(to.x - from.x) : 0),
+  };
 }

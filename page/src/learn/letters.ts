@@ -59,6 +59,11 @@ export function sentMessages(run: Run): readonly SentMessage[] {
   });
 }
 
+/** True if a broker has acknowledged the message. With acks=0, the producer only takes it as delivered. */
+export function isConfirmed({ isAcknowledged, offset }: SentMessage): boolean {
+  return isAcknowledged && offset !== NEVER;
+}
+
 function nameOf(run: Run, index: number): { name: string; key: string | null } {
   const { producer, number, partition, offset, sent } = run.messages;
   const named = run.film.names?.find((it) => it.process === producer[index] && it.number === number[index]);

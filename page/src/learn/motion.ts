@@ -3,7 +3,7 @@
 import { computed, signal } from "@preact/signals";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { type Instant, instantOf, scriptOf } from "./script.ts";
+import { type Instant, instantOf, type Pace, scriptOf } from "./script.ts";
 
 /** A hidden tab gets no frames, and must not jump ahead when it is shown again. */
 const MAX_FRAME_MS = 250;
@@ -17,9 +17,9 @@ export const shownChange = computed(() => instant.value?.at ?? null);
 let frame = 0;
 
 /** Shows how the picture at `from` becomes the one at `to`, unless the user has asked for less motion. */
-export function play(run: Run, from: Micros, to: Micros): void {
+export function play(run: Run, from: Micros, to: Micros, pace: Pace = "calm"): void {
   stopMotion();
-  const beats = matchMedia("(prefers-reduced-motion: reduce)").matches ? [] : scriptOf(run, from, to);
+  const beats = matchMedia("(prefers-reduced-motion: reduce)").matches ? [] : scriptOf(run, from, to, pace);
   let elapsed = 0;
   let last = performance.now();
 

@@ -1,17 +1,35 @@
-/** The things that travel in a small run: messages, fetches, acknowledgements, commits and heartbeats. */
+/** The things that travel in a small run: messages, fetches, acknowledgements, commits, votes and heartbeats. */
 
 import { OUTCOME } from "../cluster/film/producers.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { rows } from "../film/columns.ts";
 import { type Frame, framesBetween } from "../run/frames.ts";
 import { memoize } from "../run/memoize.ts";
-import { brokerName, type Run } from "../run/run.ts";
+import { brokerName, nodeOf, type Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
-import { type Letter, placedRecords, recordsInLog, type SentMessage, sentMessages } from "./letters.ts";
+import { isConfirmed, type Letter, placedRecords, recordsInLog, type SentMessage, sentMessages } from "./letters.ts";
 import { readingsOf } from "./readings.ts";
 
+/** Moves that follow each other within this time belong to one exchange. */
+export const TOGETHER: Micros = 5_000;
+
+export type MoveKind =
+  | "send"
+  | "fetch"
+  | "copy"
+  /** A follower's next fetch after a copy, whose offset confirms the record to the leader. */
+  | "confirm"
+  | "truncate"
+  | "ack"
+  | "refusal"
+  | "read"
+  | "commit"
+  | "candidacy"
+  | "vote"
+  | "heartbeat";
+
 export interface Move {
-  readonly kind: "send" | "copy" | "fetch" | "ack" | "refusal" | "read" | "commit" | "heartbeat";
+  readonly kind: MoveKind;
   /** The time of its arrival, or of its departure if it never arrives. */
   readonly at: Micros;
   /** Names of places in the picture: a process, `controller`, or the result of `cellPlace`. */
@@ -19,6 +37,10 @@ export interface Move {
   readonly to: string;
   readonly letter?: Letter;
   readonly isDropped?: boolean;
+  /** The index of its partition, if it is about one. */
+  readonly partition?: number;
+  /** The follower or consumer that fetches, for a fetch and for its response. */
+  readonly fetcher?: string;
 }
 
 /** Returns the name of the place at an offset of a replica. */
@@ -26,18 +48,20 @@ export function cellPlace(partition: string, broker: string, offset: number): st
   return `${partition} ${broker} ${offset}`;
 }
 
-/** Returns all moves in the order of the run. The film of free play has no frames, and so no fetches or heartbeats. */
+/** Returns all moves in the order of the run. The script adds the request that a copy, a read or a vote answers. */
 export function movesOf(run: Run): readonly Move[] {
   return memoize(run, "moves", () => {
     const frames = framesBetween(run, 0, run.end, Infinity);
     const appends = appendMoves(run);
     const all = [
       ...appends,
-      ...fetchMoves(frames, appends),
+      ...confirmMoves(run, frames, appends),
+      ...truncateMoves(run),
       ...answerMoves(run),
       ...fruitlessMoves(run, frames, appends),
       ...readMoves(run),
       ...commitMoves(run),
+      ...voteMoves(run, frames),
       ...heartbeatMoves(frames),
     ];
     return all.sort((a, b) => a.at - b.at);
@@ -46,7 +70,8 @@ export function movesOf(run: Run): readonly Move[] {
 
 interface Append extends Move {
   readonly broker: string;
-  /** The broker that wrote the record first. */
+  readonly offset: number;
+  /** The broker that has the record from its producer, or has served the copy. */
   readonly leader: string;
 }
 
@@ -63,41 +88,62 @@ function appendMoves(run: Run): Append[] {
     return own.map(({ at, process }, order): Append => {
       const broker = run.film.processes[process];
       const to = cellPlace(partition.name, broker, offset);
-      if (order === 0)
-        return { kind: "send", at, from: message?.producer ?? broker, to, letter, broker, leader: broker };
+      const append = { at, to, letter, partition: index, offset, broker };
+      if (order === 0) return { ...append, kind: "send", from: message?.producer ?? broker, leader: broker };
 
-      const follows = run.film.facts.findLast(
-        (fact) => fact.kind === "follows" && fact.who === broker && fact.partition === index && fact.at <= at,
-      );
-      const leader = brokerName(run, partition, follows?.leader ?? -1);
-      return { kind: "copy", at, from: cellPlace(partition.name, leader, offset), to, letter, broker, leader };
+      const leader = followedBy(run, broker, index, at);
+      return { ...append, kind: "copy", from: cellPlace(partition.name, leader, offset), fetcher: broker, leader };
     });
   });
 }
 
-/** Returns each follower's first fetch after a copy, whose offset confirms the record to the leader. */
-function fetchMoves(frames: readonly Frame[], appends: readonly Append[]): Move[] {
-  const fetches = frames.filter(({ name }) => name === "Fetch");
-  const moves = new Map<Frame, Move>();
+/** Returns the broker from which a follower fetches. The controller may have chosen another leader meanwhile. */
+function followedBy(run: Run, broker: string, partition: number, at: Micros): string {
+  const follows = run.film.facts.findLast(
+    (fact) => fact.kind === "follows" && fact.who === broker && fact.partition === partition && fact.at <= at,
+  );
+  return brokerName(run, run.partitions[partition], follows?.leader ?? -1);
+}
 
-  for (const copy of appends.filter(({ kind }) => kind === "copy")) {
-    const next = fetches.find(({ from, to, sent }) => from === copy.broker && to === copy.leader && sent >= copy.at);
+function confirmMoves(run: Run, frames: readonly Frame[], appends: readonly Append[]): Move[] {
+  const fetches = frames.filter(({ name }) => name === "Fetch");
+  const watermarks = rows(run.film.watermarks);
+  const moves = new Map<string, Move>();
+
+  // The film of a session has only the recent frames, and none of those confirms an old copy.
+  for (const copy of appends.filter(({ kind, at }) => kind === "copy" && at >= (frames[0]?.sent ?? Infinity))) {
+    const { broker, leader, partition, offset, letter } = copy;
+    const next = fetches.find(({ from, to, sent }) => from === broker && to === leader && sent >= copy.at);
     if (next === undefined || next.taken === null) continue;
-    moves.set(next, { kind: "fetch", at: next.taken, from: copy.to, to: copy.from });
+
+    // Only the last follower's fetch changes the picture. Those that are just ahead of it fly with it.
+    const { taken } = next;
+    const passed = watermarks.find(
+      (row) => row.partition === partition && run.film.processes[row.process] === leader && row.offset > offset,
+    );
+    const at = passed !== undefined && taken <= passed.at && passed.at <= taken + TOGETHER ? passed.at : taken;
+    const move: Move = { kind: "confirm", at, from: copy.to, to: copy.from, letter, partition, fetcher: broker };
+    moves.set(`${next.index} ${partition}`, move);
   }
   return [...moves.values()];
 }
 
-function answerMoves(run: Run): Move[] {
-  const expectsAnswer = ({ producer }: SentMessage) =>
-    (run.film.clients.find(({ processes }) => processes.includes(producer))?.acks ??
-      run.film.command_acks?.[producer]) !== "0";
+/** A follower learns from the response to its fetch where its log differs from the leader's. */
+function truncateMoves(run: Run): Move[] {
+  return run.film.facts.flatMap(({ kind, at, who = "", partition, from = 0, to = 0 }): Move[] => {
+    if (kind !== "truncated" || partition === undefined || from <= to) return [];
+    const { name } = run.partitions[partition];
+    const source = cellPlace(name, followedBy(run, who, partition, at), to);
+    return [{ kind: "truncate", at, from: source, to: cellPlace(name, who, to), partition, fetcher: who }];
+  });
+}
 
+function answerMoves(run: Run): Move[] {
   const acknowledgements = sentMessages(run)
-    .filter((message) => message.isAcknowledged && expectsAnswer(message))
+    .filter(isConfirmed)
     .map((message): Move => {
-      const { answered, producer, letter } = message;
-      return { kind: "ack", at: answered, from: placeOfAnswer(run, message), to: producer, letter };
+      const { answered, producer, letter, partition } = message;
+      return { kind: "ack", at: answered, from: placeOfAnswer(run, message), to: producer, letter, partition };
     });
 
   // Other errors, such as timeouts, come from the producer itself.
@@ -156,7 +202,15 @@ function fruitlessMoves(run: Run, frames: readonly Frame[], appends: readonly Ap
 function readMoves(run: Run): Move[] {
   return readingsOf(run).map(({ received, record, broker, consumer }) => {
     const from = cellPlace(run.partitions[record.partition].name, broker, record.offset);
-    return { kind: "read", at: received, from, to: consumer, letter: record.letter };
+    return {
+      kind: "read",
+      at: received,
+      from,
+      to: consumer,
+      letter: record.letter,
+      partition: record.partition,
+      fetcher: consumer,
+    };
   });
 }
 
@@ -175,6 +229,19 @@ function commitMoves(run: Run): Move[] {
     const to = cellPlace(run.partitions[partition].name, reading.broker, offset - 1);
     return [{ kind: "commit", at, from: reading.consumer, to }];
   });
+}
+
+/** A frame does not say whether it grants a vote, so only the votes that have elected a controller are drawn. */
+function voteMoves(run: Run, frames: readonly Frame[]): Move[] {
+  const responses = frames.filter(({ name }) => name === "Vote answer");
+
+  return run.film.facts.flatMap(({ kind, at, who, cluster = "", votes = [] }) =>
+    (kind === "elected" ? votes : []).flatMap((id): Move[] => {
+      const voter = nodeOf(run, { cluster }, id)?.name;
+      const vote = responses.findLast(({ from, to, sent }) => from === voter && to === who && sent <= at);
+      return vote === undefined ? [] : [{ kind: "vote", at, from: vote.from, to: vote.to }];
+    }),
+  );
 }
 
 function heartbeatMoves(frames: readonly Frame[]): Move[] {

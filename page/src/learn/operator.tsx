@@ -1,64 +1,40 @@
 /** The stop at which a lesson shows what an operator would have seen: the output of Kafka's tools, and a metric. */
 
+import { label } from "../labels.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { timedStepsOf } from "../scenario/branch.ts";
-import { scenarioOf } from "../scenario/scenario.ts";
 import { Chart } from "./chart.tsx";
 import { Prose } from "./frame.tsx";
+import { commandsAt } from "./stops.ts";
+import { ToolOutput } from "./tool-output.tsx";
 
 interface OperatorProps {
   readonly run: Run;
   readonly metric: string;
-  /** The times of the stop before, and of this one. */
-  readonly since: Micros;
+  /** The time of the stop. */
   readonly until: Micros;
 }
 
-export function Operator({ run, metric, since, until }: OperatorProps) {
-  const isInside = (at: Micros) => since < at && at <= until;
-  const lines = run.facts.filter(({ at, kind, raw }) => isInside(at) && (kind === "output" || raw.verb === "command"));
-  const steps = timedStepsOf(run, scenarioOf(run.lab)).filter(({ from }) => isInside(from));
-  const expected = steps.flatMap(({ step }) => step.prints ?? []).map(String);
+export function Operator({ run, metric, until }: OperatorProps) {
+  const commands = commandsAt(run, until);
 
   return (
     <div class="operator">
-      {lines.length > 0 && (
-        <section class="tool-output" aria-label="Terminal">
-          {lines.map(({ index, kind, text }) =>
-            kind === "output" ? (
-              <OutputLine key={index} text={text} expected={expected} />
-            ) : (
-              <p key={index}>
-                $ <Prose text={text} />
+      {commands.length > 0 && (
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: a long output scrolls, also by the keyboard.
+        <section class="tool-output" aria-label={label("watch.terminal")} tabIndex={0}>
+          {commands.map(({ at, text, lines, patterns }, index) => (
+            <div key={index}>
+              <p class="typed">
+                <span class="moment">{label("watch.command_time", { seconds: Math.round(at / 1e6) })}</span>${" "}
+                <Prose text={text} />
               </p>
-            ),
-          )}
+              <ToolOutput lines={lines} patterns={patterns} />
+            </div>
+          ))}
         </section>
       )}
-      <Chart run={run} metric={metric} until={until} />
+      <Chart run={run} metric={metric} until={until} commands={commands.map(({ at }) => at)} />
     </div>
-  );
-}
-
-/**
- * Kafka's tools separate their fields by tabs. A narrow screen breaks the line between fields. Those that the step's
- * `prints` names are highlighted, since the lesson is about them.
- */
-function OutputLine({ text, expected }: { text: string; expected: readonly string[] }) {
-  const fields = text.split("\t").filter((field) => field.trim() !== "");
-  const isNamed = (field: string) =>
-    expected.some(
-      (pattern) => field.includes(pattern) || pattern.replace(/^\//, "").startsWith(`${field.split(":")[0]}:`),
-    );
-
-  return (
-    <p class="fields">
-      {fields.map((field) => (
-        <span key={field} class={isNamed(field) ? "explained" : ""}>
-          {field}{" "}
-        </span>
-      ))}
-    </p>
   );
 }

@@ -3,13 +3,13 @@
  * millisecond flies for half a second, and a wait of nine seconds is a short countdown.
  */
 
-import { rows } from "../film/columns.ts";
+import { hasLetters, pictureKey } from "../cluster/picture.ts";
+import { decodeColumn } from "../film/columns.ts";
 import { memoize } from "../run/memoize.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import { sentMessages } from "./letters.ts";
-import { type Move, movesOf } from "./moves.ts";
-import { pictureAt } from "./picture.ts";
+import { type Move, type MoveKind, movesOf, TOGETHER } from "./moves.ts";
 import { readingsOf } from "./readings.ts";
 
 /** Times on the screen, in milliseconds. */
@@ -19,13 +19,29 @@ const HEARTBEAT_MS = 500;
 const CHANGE_MS = 500;
 const WAIT_MS_PER_SECOND = 300;
 const MAX_WAIT_MS = 3000;
-/** A longer script is played faster, so that a class never waits long for the next stop. */
-const MAX_SCRIPT_MS = 10_000;
 
+/** `speed` is the least. A script that would take longer than `maxMs` is played faster, so that nobody waits long. */
+const PACES = {
+  calm: { speed: 1, maxMs: 10_000 },
+  quick: { speed: 1.6, maxMs: 3000 },
+};
+
+/** A lesson is calm. The answer to a click is quick. */
+export type Pace = keyof typeof PACES;
+
+const SECOND: Micros = 1_000_000;
 /** A shorter time without a change is skipped. */
 const MIN_WAIT: Micros = 1_500_000;
-/** Moves of one kind that follow each other within this time fly together. */
-const TOGETHER: Micros = 5_000;
+/** A run without letters changes with every message, so it is looked at only this many times. */
+const SAMPLES = 40;
+
+/** The request that each kind of response answers. */
+const REQUESTS: Partial<Record<MoveKind, MoveKind>> = {
+  copy: "fetch",
+  truncate: "fetch",
+  read: "fetch",
+  vote: "candidacy",
+};
 
 /** A stretch of the screen's time. It shows the picture of `from`, and leads to that of `to`. */
 export interface Beat {
@@ -47,17 +63,17 @@ export interface Instant {
 }
 
 /** Returns the beats that lead from the picture at `from` to the one at `to`. */
-export function scriptOf(run: Run, from: Micros, to: Micros): Beat[] {
+export function scriptOf(run: Run, from: Micros, to: Micros, pace: Pace = "calm"): Beat[] {
   const isInside = ({ at }: { at: Micros }) => from < at && at <= to;
-  const moves = movesOf(run).filter(isInside);
+  const moves = hasLetters(run) ? movesOf(run).filter(isInside) : [];
   const heartbeats = moves.filter(({ kind }) => kind === "heartbeat");
-  const happenings = happeningsOf(moves, changeTimes(run).filter(isInside));
+  const happenings = happeningsOf(moves, changeTimes(run, from, to));
 
   const beats: Beat[] = [];
   let now = from;
   const waitUntil = (until: Micros) => {
     if (until - now < MIN_WAIT) return;
-    const ms = Math.min(MAX_WAIT_MS, ((until - now) / 1e6) * WAIT_MS_PER_SECOND);
+    const ms = Math.min(MAX_WAIT_MS, ((until - now) / SECOND) * WAIT_MS_PER_SECOND);
     beats.push({
       ms,
       from: now,
@@ -70,14 +86,39 @@ export function scriptOf(run: Run, from: Micros, to: Micros): Beat[] {
 
   for (const { first, last, moves } of happenings) {
     waitUntil(first - 1);
+
+    const requests = requestsFor(
+      moves,
+      beats.flatMap((beat) => beat.moves),
+    );
+    if (requests.length > 0) beats.push({ ms: FLIGHT_MS, from: now, to: now, isWait: false, moves: requests });
     if (moves.length > 0) beats.push({ ms: FLIGHT_MS, from: now, to: last, isWait: false, moves });
     else beats.push({ ms: CHANGE_MS, from: last, to: last, isWait: false, moves });
     now = last;
   }
   waitUntil(to);
 
-  const speed = Math.max(1, durationOf(beats) / MAX_SCRIPT_MS);
+  const speed = Math.max(PACES[pace].speed, durationOf(beats) / PACES[pace].maxMs);
   return beats.map((beat) => ({ ...beat, ms: beat.ms / speed }));
+}
+
+/**
+ * Returns the requests that some responses answer. A fetch may have waited at the leader for half a second, but it is
+ * drawn just before its response, so that the eye connects the two. One fetch asks for all records of a partition, and
+ * a fetch that has just confirmed a record also asks for the next.
+ */
+function requestsFor(responses: readonly Move[], flown: readonly Move[]): Move[] {
+  const requests: Move[] = [];
+  for (const { kind: response, at, from, to, partition, fetcher } of responses) {
+    const kind = REQUESTS[response];
+    if (kind === undefined) continue;
+
+    const isSameFetcher = (move: Move) => kind === "fetch" && move.fetcher === fetcher && move.partition === partition;
+    const last = flown.findLast(isSameFetcher);
+    const hasAsked = requests.some(isSameFetcher) || (last?.kind === "confirm" && at - last.at <= TOGETHER);
+    if (!hasAsked) requests.push({ kind, at, from: to, to: from, partition, fetcher });
+  }
+  return requests;
 }
 
 interface Happening {
@@ -98,7 +139,7 @@ function happeningsOf(moves: readonly Move[], changes: readonly { at: Micros }[]
   const happenings: Happening[] = [];
   for (const { at, moves } of all.sort((a, b) => a.at - b.at)) {
     const previous = happenings.at(-1);
-    if (previous !== undefined && previous.moves[0]?.kind === moves.at(0)?.kind && at - previous.last <= TOGETHER) {
+    if (previous !== undefined && canJoin(previous, moves.at(0)) && at - previous.last <= TOGETHER) {
       previous.last = at;
       previous.moves.push(...moves);
     } else happenings.push({ first: at, last: at, moves: [...moves] });
@@ -106,27 +147,47 @@ function happeningsOf(moves: readonly Move[], changes: readonly { at: Micros }[]
   return happenings;
 }
 
-/** Returns the times at which the picture changes. */
-export function changeTimes(run: Run): readonly { at: Micros }[] {
-  return memoize(run, "picture changes", () => {
-    const { film } = run;
-    const tables = [film.appends, film.ends, film.watermarks, film.commits, film.positions];
-    const candidates = [
-      ...film.facts.map(({ at }) => at),
-      ...tables.flatMap((table) => rows(table && { at: table.at }).map(({ at }) => at)),
-      ...(film.links ?? []).flatMap(({ since, until }) => [since, until ?? 0]),
-      ...sentMessages(run).flatMap(({ sent, answered, lostAt }) => [sent, answered, lostAt]),
-      ...readingsOf(run).flatMap(({ received, processed }) => [received, processed]),
-    ];
+/** Moves of one kind do not depend on each other, and neither do those of different partitions. */
+function canJoin({ moves }: Happening, move: Move | undefined): boolean {
+  if (move === undefined || moves.length === 0) return move === undefined && moves.length === 0;
+  const isElsewhere = ({ partition }: Move) =>
+    partition !== undefined && move.partition !== undefined && partition !== move.partition;
+  return moves.every((other) => other.kind === move.kind || isElsewhere(other));
+}
 
-    let shown = JSON.stringify(pictureAt(run, 0));
-    const times = [...new Set(candidates)].filter((at) => at > 0 && at <= run.end).sort((a, b) => a - b);
-    return times.flatMap((at) => {
+/** Returns the times after `from`, and up to `to`, at which the picture changes. */
+export function changeTimes(run: Run, from: Micros = 0, to: Micros = run.end): readonly { at: Micros }[] {
+  return memoize(run, `picture changes ${from} ${to}`, () => {
+    let shown = pictureKey(run, from);
+    return eventTimes(run, from, to).flatMap((at) => {
       const before = shown;
-      shown = JSON.stringify(pictureAt(run, at));
+      shown = pictureKey(run, at);
       return shown === before ? [] : [{ at }];
     });
   });
+}
+
+/** Returns the sorted times after `from`, and up to `to`, at which something may have changed. */
+export function eventTimes(run: Run, from: Micros, to: Micros): Micros[] {
+  const { film } = run;
+  const times = [
+    ...[...film.facts, ...(film.offsets_partitions ?? [])].map(({ at }) => at),
+    ...[...(film.links ?? []), ...(film.holds ?? [])].flatMap(({ since, until }) => [since, until ?? 0]),
+    ...(hasLetters(run)
+      ? letterTimes(run)
+      : Array.from({ length: SAMPLES }, (_, index) => Math.round(from + ((to - from) * (index + 1)) / SAMPLES))),
+  ];
+  return [...new Set(times)].filter((at) => from < at && at <= to).sort((a, b) => a - b);
+}
+
+function letterTimes(run: Run): Micros[] {
+  const { appends, ends, watermarks, commits, positions, flushed, errors } = run.film;
+  const tables = [appends, ends, watermarks, commits, positions, flushed, errors];
+  return [
+    ...tables.flatMap((table) => [...decodeColumn(table?.at ?? [])]),
+    ...sentMessages(run).flatMap(({ sent, answered, lostAt }) => [sent, answered, lostAt]),
+    ...readingsOf(run).flatMap(({ received, processed }) => [received, processed]),
+  ];
 }
 
 export function durationOf(beats: readonly Beat[]): number {
@@ -151,5 +212,8 @@ function duringWait({ from, to, moves, ms }: Beat, elapsed: number): Instant {
   const flights = moves
     .map((move) => ({ move, progress: (elapsed - (ms * (move.at - from)) / (to - from)) / HEARTBEAT_MS }))
     .filter(({ progress }) => progress >= 0 && progress < 1);
-  return { at: from, flights, countdown: (to - from) * (1 - elapsed / ms) };
+
+  // The timers in the picture run down, and show whole seconds.
+  const countdown = (to - from) * (1 - elapsed / ms);
+  return { at: Math.max(from, to + 1 - Math.ceil(countdown / SECOND) * SECOND), flights, countdown };
 }

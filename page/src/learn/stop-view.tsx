@@ -22,16 +22,15 @@ import {
   stopIndex,
 } from "./navigation.ts";
 import { Operator } from "./operator.tsx";
-import { lostNames, pictureAt } from "./picture.ts";
+import { pictureAt } from "./picture.ts";
 import { type Controls, Scene } from "./scene.tsx";
-import { type Question, questionOf, stopsOf } from "./stops.ts";
+import { type Question, questionOf, stopsOf, tellsOfLoss } from "./stops.ts";
 
 export function StopView({ run }: { run: Run }) {
   const stops = stopsOf(run);
   const index = stopIndex.value;
   const { at, headline, note, hidden, metric, challenge } = stops[index];
   const question = questionOf(run);
-  const tellsOfLoss = metric === null && /\blost\b/.test(headline) && lostNames(pictureAt(run, at)).length > 0;
 
   const tools = (
     <>
@@ -57,13 +56,13 @@ export function StopView({ run }: { run: Run }) {
   return (
     <Frame
       {...{ lesson: run.lab, headline, note, tools, choices }}
-      isBad={tellsOfLoss}
+      isBad={tellsOfLoss(run, index)}
       footer={<Pager run={run} index={index} />}
     >
       {metric === null ? (
         <MovingScene run={run} at={at} hidden={hidden} />
       ) : (
-        <Operator run={run} metric={metric} since={stops[index - 1]?.at ?? 0} until={at} />
+        <Operator run={run} metric={metric} until={at} />
       )}
     </Frame>
   );

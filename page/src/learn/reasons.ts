@@ -1,0 +1,157 @@
+/** Puts the causes that the simulator has found for each wait into a beginner's words. The page finds no cause itself. */
+
+import { clusterStateAt } from "../cluster/from-film.ts";
+import { hasLetters } from "../cluster/picture.ts";
+import type { FilmCause, FilmWait } from "../film/mechanism.ts";
+import ENGLISH from "../labels.json";
+import { type LabelKey, type LabelValues, label } from "../labels.ts";
+import type { Run } from "../run/run.ts";
+import type { Micros } from "../run/spans.ts";
+import { sentMessages } from "./letters.ts";
+import { type Statement, sentencesOf, wordingOf } from "./sentences.ts";
+
+const OFFSETS_TOPIC = "__consumer_offsets";
+
+/** The labels for each kind of cause. The first one counts for whose placeholders the cause has values. */
+type Wordings = Readonly<Record<string, readonly LabelKey[]>>;
+
+/** What something waits for. */
+const WAITS: Wordings = {
+  leader_session: ["why.leader_session", "why.new_leader"],
+  leader_not_replaced: ["why.leader_not_replaced"],
+  no_leader: ["why.no_leader", "why.no_complete_replica"],
+  only_replica: ["why.only_replica"],
+  stale_leader: ["why.stale_metadata"],
+  stale_metadata: ["why.stale_metadata"],
+  below_min_isr: ["why.below_min_isr"],
+  follower_session: ["why.follower_timer", "why.follower"],
+  follower_lag: ["why.follower_timer", "why.follower"],
+  slow_replication: ["why.slow_link"],
+  slow_link: ["why.slow_link"],
+  isr_change: ["why.isr_change"],
+  no_response: ["why.response_timer", "why.response"],
+  no_connection: ["why.no_connection"],
+  no_broker: ["why.no_broker"],
+  no_bootstrap: ["why.no_broker"],
+  no_metadata: ["why.stale_client"],
+  stale_client: ["why.stale_client"],
+  no_producer_id: ["why.no_producer_id"],
+  backoff: ["why.retry"],
+  retrying: ["why.retry"],
+  intercepted: ["why.intercepted"],
+  no_coordinator: ["why.no_coordinator"],
+  coordinator_unknown: ["why.no_coordinator"],
+  no_offsets: ["why.no_coordinator"],
+  member_session: ["why.member_timer", "why.member"],
+  rebalance: ["why.rebalance"],
+  rebalance_heartbeat: ["why.rebalance"],
+  initial_rebalance_delay: ["why.rebalance"],
+  member_busy: ["why.rebalance"],
+  processing: ["why.processing"],
+  open_transaction: ["why.open_transaction"],
+  paused: ["why.process"],
+  down: ["why.process"],
+};
+
+/** The faults behind a wait. */
+const ROOTS: Wordings = {
+  no_quorum: ["why.root_no_quorum"],
+  quorum_election: ["why.root_election"],
+  stale_leader: ["why.root_stale_leader"],
+  old_session: ["why.root_old_session"],
+  half_open: ["why.root_half_open"],
+  cut: ["why.root_cut"],
+  intercepted: ["why.root_held"],
+  slow_link: ["why.root_slow"],
+  starting: ["why.root_starting"],
+  paused: ["why.root_paused"],
+  down: ["why.root_down"],
+};
+
+export interface Reasons {
+  /** Who waits, in a few words for the headline. Undefined if nothing does. */
+  readonly summary: string | undefined;
+  /** What each message, consumer and partition waits for. */
+  readonly reasons: readonly string[];
+  readonly roots: readonly string[];
+}
+
+export function reasonsAt(run: Run, at: Micros): Reasons {
+  const waits = (run.film.waits ?? []).filter((wait) => wait.at === at);
+  const ofKind = (kind: FilmWait["kind"]) => waits.filter((wait) => wait.kind === kind);
+  const statementsOf = (kind: FilmWait["kind"]) => ofKind(kind).flatMap((wait) => explain(run, wait));
+
+  // A partition's wait goes without saying if a message has the same reason.
+  const statements = statementsOf("message").sort((a, b) => a.name.localeCompare(b.name));
+  const said = ofKind("message").map(reasonText);
+  const partitions = ofKind("partition").filter((wait) => !said.includes(reasonText(wait)));
+  statements.push(...partitions.flatMap((wait) => explain(run, wait)), ...statementsOf("consumer"));
+
+  const quorum = ofKind("quorum").flatMap(({ causes }) => wordsFor(ROOTS, causes, at) ?? []);
+  const roots = waits.flatMap(({ causes }) => wordsFor(ROOTS, causes.slice(1), at) ?? []);
+  const reasons = sentencesOf([...statements, ...quorum]);
+  return {
+    summary: summaryOf(run, at, waits),
+    reasons,
+    roots: sentencesOf(roots).filter((root) => !reasons.includes(root)),
+  };
+}
+
+function reasonText({ causes, at }: FilmWait): string {
+  return wordingOf(wordsFor(WAITS, causes, at) ?? { key: "why.unknown" });
+}
+
+function explain(run: Run, wait: FilmWait): Statement[] {
+  const { kind, causes, at } = wait;
+  const words = wordsFor(WAITS, causes, at) ?? { key: "why.unknown" };
+
+  // Too small an ISR stops the high watermark whatever `acks` is, which a student would not expect.
+  const key = kind === "partition" && words.key === "why.below_min_isr" ? "why.watermark_below_min_isr" : words.key;
+  const statements = namesOf(run, wait).map((name) => ({ ...words, key, name }));
+
+  // A group's coordinator is the leader of a partition, which has a wait of its own.
+  const coordinator = causes.findIndex((cause) => cause.kind === "no_coordinator");
+  const inner = coordinator < 0 ? undefined : wordsFor(WAITS, causes.slice(coordinator + 1), at);
+  return inner === undefined ? statements : [...statements, { ...inner, name: OFFSETS_TOPIC }];
+}
+
+/** Returns the words for the first link of a chain that has any. They are about that link's actor. */
+function wordsFor(wordings: Wordings, causes: readonly FilmCause[], at: Micros): Statement | undefined {
+  for (const cause of causes) {
+    const values = valuesOf(cause, at);
+    const isFilled = (key: LabelKey) =>
+      [...ENGLISH[key].matchAll(/\{(\w+)\}/g)].every(([, name]) => name === "names" || name in values);
+    const key = wordings[cause.kind]?.find(isFilled);
+    if (key !== undefined) return { key, values, name: cause.actor ?? "" };
+  }
+  return undefined;
+}
+
+function valuesOf({ actor, nodes = [], count, needs, deadline = 0 }: FilmCause, at: Micros): LabelValues {
+  return {
+    ...(actor !== undefined && { process: actor }),
+    ...(nodes.length > 0 && { nodes }),
+    ...(count !== undefined && needs !== undefined && { has: count, needs }),
+    ...(deadline > at && { seconds: Math.ceil((deadline - at) / 1e6) }),
+  };
+}
+
+/** Without letters, a producer stands for its messages. */
+function namesOf(run: Run, { kind, process = "", numbers = [], partition = -1 }: FilmWait): string[] {
+  if (kind === "partition") return [run.partitions[partition]?.name ?? OFFSETS_TOPIC];
+  if (kind !== "message" || !hasLetters(run)) return [process];
+  return sentMessages(run)
+    .filter(({ producer }, index) => producer === process && numbers.includes(run.messages.number[index]))
+    .map(({ letter }) => letter.label);
+}
+
+function summaryOf(run: Run, at: Micros, waits: readonly FilmWait[]): string | undefined {
+  const namesFor = (kind: FilmWait["kind"]) => waits.flatMap((wait) => (wait.kind === kind ? namesOf(run, wait) : []));
+  const all = clusterStateAt(run, at).partitions;
+  const partitions = namesFor("partition");
+  if (all.length > 1 && all.every(({ name }) => partitions.includes(name)))
+    return label("why.all_partitions", { count: all.length });
+
+  const names = [namesFor("message"), partitions, namesFor("consumer")].find(({ length }) => length > 0) ?? [];
+  return sentencesOf(names.sort().map((name) => ({ key: "why.summary", name }))).at(0);
+}
