@@ -21,9 +21,37 @@ static FOLDERS: [(&str, Dir<'_>); 14] = [
     ("upgrades", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/upgrades")),
 ];
 
-/// Looks up a scenario by name (`kill-broker-1`). Returns its path in the source tree and its text.
+/// The numbered exercises, each with its scenario. Exercise 12 has none.
+const EXERCISES: [(u32, &str); 13] = [
+    (1, "replicas-are-not-brokers"),
+    (2, "keys-and-order"),
+    (3, "read-from-each-broker"),
+    (4, "kill-broker-1"),
+    (5, "three-brokers-one-host"),
+    (6, "min-isr-equals-replicas"),
+    (7, "loop-while-a-broker-restarts"),
+    (8, "five-members-three-partitions"),
+    (9, "alert-below-800"),
+    (10, "grow-the-cluster"),
+    (11, "what-wakes-you"),
+    (13, "mirror-a-cluster"),
+    (14, "fail-over"),
+];
+
+/// Returns 4 for `exercise-4`.
+pub fn exercise_number(name: &str) -> Option<u32> {
+    name.strip_prefix("exercise-")?.parse().ok()
+}
+
+/// Returns the scenario that a name such as `exercise-4` stands for. Any other name stands for itself.
+pub fn scenario_name(name: &str) -> &str {
+    let number = exercise_number(name);
+    EXERCISES.into_iter().find(|(known, _)| Some(*known) == number).map_or(name, |(_, scenario)| scenario)
+}
+
+/// Looks up a scenario by name (`kill-broker-1` or `exercise-4`). Returns its path in the source tree and its text.
 pub fn find(name: &str) -> Option<(String, &'static str)> {
-    let name = name.strip_suffix(".json").unwrap_or(name);
+    let name = scenario_name(name.strip_suffix(".json").unwrap_or(name));
     all()
         .into_iter()
         .find(|(_, known, _)| known == name)
@@ -64,6 +92,14 @@ mod tests {
             let path = entry.unwrap().path();
             let is_built_in = super::FOLDERS.iter().any(|(folder, _)| path.ends_with(folder));
             assert_eq!(is_built_in, path.is_dir() && !path.ends_with("programs"), "{}", path.display());
+        }
+    }
+
+    #[test]
+    fn an_exercise_is_found_by_its_number() {
+        for (number, _) in super::EXERCISES {
+            let (path, text) = super::find(&format!("exercise-{number}")).unwrap();
+            assert!(path.contains("/labs/") || text.contains(&format!("exercise {number}\"")), "{path}");
         }
     }
 

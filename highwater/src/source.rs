@@ -18,6 +18,10 @@ pub fn by_name(name: &str) -> Option<(String, String)> {
 
 /// Returns the help line for a name that is not a built-in scenario.
 pub fn help_for_unknown(path: &Path) -> String {
+    if builtin::exercise_number(&path.to_string_lossy()).is_some() {
+        return "exercise-1 to exercise-11, exercise-13 and exercise-14 have a scenario".to_owned();
+    }
+
     let names = builtin::names();
     let known = || names.iter().map(String::as_str);
     // The typo may be in a bare name, or in the last part of a path.

@@ -129,15 +129,134 @@ fn a_course_names_the_answer_that_does_not_go_as_expected() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_course_is_one_small_file_with_a_film_of_every_answer() {
     let folder = folder("lessons-course");
-    assert_eq!(highwater(&folder, &["learn", "--html", "course.html"]).0, 0);
+    let (code, printed) = highwater(&folder, &["learn", "--html", "course.html", "--films-only"]);
+    assert!(code == 0 && !printed.contains("warning"), "{printed}");
     let page = std::fs::read_to_string(folder.join("course.html")).unwrap();
 
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
-    let files =
-        ["lessons", "challenges"].into_iter().flat_map(|name| scenarios.join(name).read_dir().unwrap());
+    let files = scenarios.join("lessons").read_dir().unwrap();
     let texts = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
     let runs: usize = texts.map(|text| 1 + text.matches("\"answer\":").count()).sum();
 
     assert_eq!(page.matches("<script type=\"application/x-highwater-film\">").count(), runs);
     assert!(page.len() < 2_000_000, "{} bytes", page.len());
+}
+
+/// Returns a lesson of one stop, with further top-level keys.
+fn lesson_with(keys: Value) -> String {
+    let mut scenario = lesson(json!([{ "send": "A" }, { "wait": "1s" }, { "show": "Look" }]));
+    scenario["clients"] = json!({ "shop": scenario["clients"]["shop"] });
+    scenario.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    format!("{scenario:#}")
+}
+
+/// Returns the key `chapter` with a task that starts a broker, and has these keys too.
+fn task_with(keys: Value) -> Value {
+    let goal = json!({ "label": "up", "expect": { "node": "broker-1", "state": "running" } });
+    let mut check = json!({ "show": "Start it", "steps": [{ "kill": "broker-1" }], "goals": [goal] });
+    check.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    json!({ "chapter": { "check": check } })
+}
+
+fn learn(folder: &Path, keys: Value, options: &[&str]) -> (i32, String) {
+    std::fs::write(folder.join("mine.json"), lesson_with(keys)).unwrap();
+    highwater(folder, &[&["learn", "mine.json", "--html", "a.html", "--films-only"][..], options].concat())
+}
+
+#[test]
+fn a_mistake_in_a_chapter_is_refused_with_its_place() {
+    let folder = folder("lessons-mistakes");
+    let goal = |goal: Value| task_with(json!({ "goals": [goal] }));
+    for (keys, expected) in [
+        (json!({ "language": "norsk" }), "expected a language tag"),
+        (json!({ "labels": { "course.nxt": "Neste" } }), r#"did you mean "course.next"?"#),
+        (json!({ "labels": { "course.next": "{navn}" } }), "has no placeholder {navn}"),
+        (json!({ "chapter": { "labs": ["min-irs"] } }), r#"did you mean "min-isr"?"#),
+        (
+            json!({ "chapter": { "type": { "prompts": [{ "show": "a", "prints": ["b"] }] } } }),
+            "has no command",
+        ),
+        (task_with(json!({ "steps": [{ "kill": "broker-2" }] })), "there is no node or client"),
+        (task_with(json!({ "steps": [{ "show": "Look" }] })), "it has no stops"),
+        (task_with(json!({ "set": { "/cluster/brokrs": 2 } })), r#"did you mean "brokers"?"#),
+        (task_with(json!({ "set": { "/steps": [] } })), "no part of the start of a tab"),
+        (task_with(json!({ "controls": ["cluster"] })), "marked on its own cluster"),
+        (task_with(json!({ "goals": [] })), "this task has no goal"),
+        (task_with(json!({ "invariants": [{ "label": "up" }] })), "the same label twice"),
+        (task_with(json!({ "invariants": [{ "label": "a" }] })), "this invariant has no condition"),
+        (goal(json!({ "label": "a", "expect": [] })), "this goal has no condition"),
+        (
+            goal(json!({ "label": "a", "expect": [{ "client": "shoe", "acked": 1 }] })),
+            r#"did you mean "shop"?"#,
+        ),
+        (goal(json!({ "label": "a", "violation": "lost-writes" })), r#"did you mean "lost-write"?"#),
+        (goal(json!({ "label": "a", "command": "kafka-topics --list" })), "what the command must print"),
+    ] {
+        let (code, printed) = learn(&folder, keys, &[]);
+        assert!(
+            code == 2 && printed.contains(expected) && printed.contains("mine.json:"),
+            "{expected}: {printed}"
+        );
+    }
+}
+
+#[test]
+fn a_tab_starts_from_its_own_set_up_and_a_changed_copy_has_no_tabs() {
+    let keys = task_with(json!({ "set": { "/cluster/brokers": 2 }, "steps": [{ "kill": "broker-2" }] }));
+    let file = scenario::parse(Path::new("mine.json"), lesson_with(keys)).unwrap();
+
+    let start = file.start_of(scenario::chapter::Tab::Check).unwrap();
+    assert_eq!(start.scenario.cluster.brokers(), [1, 2]);
+    assert_eq!(start.document["steps"], json!([{ "kill": "broker-2" }]));
+    assert_eq!(file.document(None, &[]).unwrap().get("chapter"), None);
+    assert!(file.with_overrides(None, &["/chapter/try=false".to_owned()]).is_err());
+}
+
+#[test]
+fn an_author_learns_what_a_class_would_stumble_over() {
+    let folder = folder("lessons-warnings");
+    let steps = |step: Value| json!({ "steps": [step, { "wait": "1s" }, { "show": "Look" }] });
+    let log_dirs = json!({ "command": "kafka-log-dirs --bootstrap-server broker-1:9092 --describe" });
+    let prompt = |prints: &str| json!({ "chapter": { "type": { "prompts": [{ "show": "Add", "type": "echo $((1+1))", "prints": [prints] }] } } });
+
+    for (keys, exit, expected) in [
+        (steps(log_dirs.clone()), 0, "the picture does not show log directories"),
+        (steps(json!({ "send": vec!["A"; 27] })), 0, "27 messages, and there is room for 26"),
+        (json!({ "language": "nb" }), 0, "labels stay English"),
+        (task_with(json!({ "steps": [] })), 0, "solved before the student does anything"),
+        (task_with(json!({ "set": { "/cluster/restart": "20s" } })), 0, "solved by waiting alone"),
+        (
+            task_with(json!({ "steps": [{ "expect": { "client": "shop", "acked": 1 } }] })),
+            1,
+            "the set-up of the task fails",
+        ),
+        (prompt("1+1"), 1, "this command does not print \"1+1\"\n  | 2\n"),
+    ] {
+        let (code, printed) = learn(&folder, keys, &[]);
+        assert!(code == exit && printed.contains(expected), "{expected}: {printed}");
+    }
+
+    let with_output = json!({ "steps": [log_dirs, { "show": "Look", "metric": "LogEndOffset" }] });
+    for keys in [with_output, task_with(json!({})), prompt("2")] {
+        let (code, printed) = learn(&folder, keys, &[]);
+        assert!(code == 0 && !printed.contains("warning"), "{printed}");
+    }
+}
+
+#[test]
+fn the_printed_labels_can_be_translated_and_shared() {
+    let folder = folder("lessons-labels");
+    let mut table: Value = serde_json::from_str(&highwater(&folder, &["learn", "--print-labels"]).1).unwrap();
+    table["language"] = json!("nb");
+    let labels = table["labels"].as_object_mut().unwrap();
+    labels.values_mut().for_each(|text| *text = json!(format!("Æ\"{}", text.as_str().unwrap())));
+    labels.remove("course.next").unwrap();
+    std::fs::write(folder.join("nb.json"), table.to_string()).unwrap();
+
+    let (_, printed) = learn(&folder, json!({ "labels": {} }), &["--labels", "nb.json"]);
+    assert!(printed.contains("but 1 of") && printed.contains("course.next"), "{printed}");
+
+    let own = json!({ "labels": { "course.next": "Neste", "course.back": "Tilbake" } });
+    let (code, printed) = learn(&folder, own, &["--labels", "nb.json"]);
+    assert!(code == 0 && !printed.contains("warning"), "{printed}");
 }

@@ -9,11 +9,11 @@ use crate::{builtin, source};
 /// Folders of `scenarios/` with their headings, in the order of the list.
 const GROUPS: [(&str, &str); 14] = [
     ("labs", "Labs: one failure each, in full detail"),
-    ("course", "Exercises: tasks for students, described in docs/course"),
+    ("course", "Exercises: `highwater learn NAME` opens the chapter of each"),
     ("incidents", "Incidents: outages in production, each with a variant that repairs it"),
     ("chaos", "Chaos: random faults, drawn from the seed"),
-    ("lessons", "Lessons: the course of `highwater learn`"),
-    ("challenges", "Challenges: the end of that course"),
+    ("lessons", "Chapters: the course of `highwater learn`"),
+    ("challenges", "Challenges: three tasks of that course, as files of their own"),
     ("anomalies", "Anomalies: what can go wrong, each with a variant that fixes it"),
     ("single-faults", "Single faults: one kind of fault at a time"),
     ("upgrades", "Upgrades: where releases of Apache Kafka differ, for `highwater compare`"),

@@ -72,12 +72,18 @@ pub fn page(args: &PageArgs) -> Result<u8, String> {
     film::save(&args.out, page.as_bytes())?;
     out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), page.len() / 1000));
     if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
-        out::plain(
-            "The page shows the runs but cannot modify them, because this binary was built without the simulator. \
-                     Build it with page/build-wasm and pass it with --simulator, or use `highwater ui`, which needs neither.\n",
-        );
+        print_missing_simulator("The page shows the runs but cannot modify them");
     }
     Ok(0)
+}
+
+/// Prints what a file lacks because this binary has no simulator, and the command that adds one.
+pub(super) fn print_missing_simulator(consequence: &str) {
+    out::plain(&format!(
+        "{consequence},\nbecause this binary was built without the simulator.\n\
+         To add it, run this in a clone of Highwater, and write the file again:\n  {}\n",
+        ::page::ADD_SIMULATOR
+    ));
 }
 
 fn build_page(args: &PageArgs) -> Result<String, String> {

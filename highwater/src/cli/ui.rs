@@ -37,11 +37,18 @@ pub fn ui(args: &UiArgs) -> Result<u8, String> {
     if args.scenarios.is_empty() && !args.edits.is_empty() {
         return Err(page::NO_SCENARIO.to_owned());
     }
-    serve(&load_all("ui", &args.scenarios)?, &args.edits, args.seed, args.port).map(|()| 0)
+    serve(&load_all("ui", &args.scenarios)?, &args.edits, args.seed, args.port, "").map(|()| 0)
 }
 
 /// The seed and the changes are part of the printed address. So the page shows them as changes, and can take them back.
-pub(super) fn serve(inputs: &[Input], edits: &Edits, seed: OneSeed, port: u16) -> Result<(), String> {
+/// `view` is appended to the first address.
+pub(super) fn serve(
+    inputs: &[Input],
+    edits: &Edits,
+    seed: OneSeed,
+    port: u16,
+    view: &str,
+) -> Result<(), String> {
     let mut files = Vec::new();
     let mut links = Vec::new();
     for input in inputs {
@@ -59,6 +66,7 @@ pub(super) fn serve(inputs: &[Input], edits: &Edits, seed: OneSeed, port: u16) -
     if links.is_empty() {
         links.push(seed.given.map_or(String::new(), |seed| format!("&seed={seed}")));
     }
+    links[0].push_str(view);
 
     let simulator = Arc::new(Simulator::new(record::build(), Platform::Native, files));
     let calls = Call::ALL.map(|call| {

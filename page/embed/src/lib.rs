@@ -16,6 +16,10 @@ use flate2::write::GzEncoder;
 const PAGE: &str = include_str!("../../dist/page.html");
 /// The colours, the font and the plain elements of the page, for other HTML files in its look.
 pub const STYLE: &str = include_str!("../../src/style.css");
+/// The English labels of the course, as a JSON object.
+pub const LABELS: &str = include_str!("../../src/labels.json");
+/// How much the drawing of a cluster has room for, as JSON.
+pub const PICTURE_LIMITS: &str = include_str!("../../src/cluster/limits.json");
 /// The simulator as a WebAssembly module, if this build has it.
 pub const SIMULATOR: Option<&[u8]> = simulator();
 /// The command that installs a build with the simulator, when it is run in a clone.

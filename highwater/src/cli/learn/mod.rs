@@ -1,0 +1,220 @@
+//! `highwater learn`: opens the course, or writes it to one file.
+//!
+//! A course is a list of chapters, and a chapter is a scenario file. This command chooses the chapters, and tells
+//! their author what a class would stumble over. It leaves the rest to `ui` and `page`.
+
+mod chapters;
+mod labels;
+mod rehearsal;
+mod room;
+mod undrawn;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use reports::Verdict;
+use scenario::chapter::Tab;
+use scenario::{ScenarioFile, Step, Verb};
+
+use self::labels::SharedLabels;
+use super::forecast::Forecast;
+use super::groups::changes::Edits;
+use super::groups::seeds::OneSeed;
+use super::input::Input;
+use super::page::{PageRuns, Recording};
+use super::{files, film, out, page, ui};
+
+/// Options of `highwater learn`.
+#[derive(Args, Debug)]
+#[command(mut_arg("seed", |arg| arg.help(page::SEED_HELP).requires("html")))]
+pub struct LearnArgs {
+    /// Scenario files or built-in names, in the order of the course; a lab or an exercise stands for its chapter
+    /// [default: the built-in course]
+    #[arg(value_name = "CHAPTER")]
+    pub chapters: Vec<PathBuf>,
+    /// Write the course, with every answer's run, to one file that works offline
+    #[arg(long, alias = "out", value_name = "FILE")]
+    pub html: Option<PathBuf>,
+    /// The WebAssembly simulator for that file, built by page/build-wasm [default: the embedded one, if any]
+    #[arg(long, value_name = "FILE", requires = "html")]
+    pub simulator: Option<PathBuf>,
+    /// Omit the simulator: the file is smaller, but has only the tab Watch
+    #[arg(long, requires = "html", conflicts_with = "simulator")]
+    pub films_only: bool,
+    /// Use the language and the labels of this file in all chapters
+    #[arg(long, value_name = "FILE")]
+    pub labels: Option<PathBuf>,
+    /// Print the English labels, as a file to translate for --labels
+    #[arg(long, exclusive = true)]
+    pub print_labels: bool,
+    /// The port on 127.0.0.1; 0 is any free one
+    #[arg(long, default_value_t = 0, conflicts_with = "html")]
+    pub port: u16,
+    #[command(flatten)]
+    pub seed: OneSeed,
+}
+
+/// Something in a valid chapter that will not reach the student as its author expects.
+struct Warning {
+    line: Option<usize>,
+    text: String,
+    help: String,
+}
+
+impl Warning {
+    fn new(line: Option<usize>, text: impl Into<String>, help: impl Into<String>) -> Warning {
+        Warning { line, text: text.into(), help: help.into() }
+    }
+
+    fn print(&self, chapter: &ScenarioFile) {
+        let line = self.line.map_or(String::new(), |line| format!(":{line}"));
+        out::eprintln(&format!(
+            "warning: {}{line}: {}\n  = help: {}",
+            chapter.path.display(),
+            self.text,
+            self.help
+        ));
+    }
+}
+
+pub fn learn(args: &LearnArgs) -> Result<u8, String> {
+    if args.print_labels {
+        out::plain(&labels::english_table());
+        return Ok(0);
+    }
+
+    let course = load(args)?;
+    if let Some(html) = &args.html {
+        return write(html, &course, args);
+    }
+
+    // The tests review the built-in chapters, so a student does not wait for that.
+    for chapter in course.iter().filter(|chapter| chapter.argument.exists()) {
+        page::print_failures(&review(chapter, args.seed)?.recordings);
+    }
+    let view = match &args.chapters[..] {
+        [name] if chapters::is_challenge(name) => format!("&lab={}&tab=check", course[0].file.name),
+        _ => String::new(),
+    };
+    ui::serve(&course, &Edits::default(), args.seed, args.port, &view).map(|()| 0)
+}
+
+fn load(args: &LearnArgs) -> Result<Vec<Input>, String> {
+    let shared = args.labels.as_deref().map(SharedLabels::load).transpose()?;
+    let mut course = ui::load_all("learn", &chapters::choose(&args.chapters))?;
+
+    for Input { file, .. } in &mut course {
+        check_has_a_tab(file)?;
+        let names =
+            file.field("labels").map_or(Ok(()), labels::check).and_then(|()| chapters::check_labs(file));
+        names.map_err(|error| file.invalid(error).to_string())?;
+        if let Some(shared) = &shared {
+            *file = shared.added_to(file)?;
+        }
+    }
+
+    // With a shared table, every chapter would repeat this warning.
+    let mut warned = Vec::new();
+    for Input { file, .. } in &course {
+        if let Some(warning) = labels::untranslated(file).filter(|warning| !warned.contains(&warning.text)) {
+            warning.print(file);
+            warned.push(warning.text);
+        }
+    }
+    Ok(course)
+}
+
+fn check_has_a_tab(file: &ScenarioFile) -> Result<(), String> {
+    let tabs = file.chapter();
+    let has_try = file.field("chapter").is_some() && !tabs.omits_try;
+    if has_try || tabs.typing.is_some() || tabs.task.is_some() || has_watch(file) {
+        return Ok(());
+    }
+    Err(format!(
+        "error: {}: this scenario has no \"show\" step, so it is no lesson\n  \
+         = help: add {{ \"show\": \"A headline\" }} to its steps, or a tab to its \"chapter\", or open it with `highwater ui`",
+        file.path.display()
+    ))
+}
+
+fn has_watch(file: &ScenarioFile) -> bool {
+    fn is_stop(step: &Step) -> bool {
+        matches!(step.verb, Verb::Show(_))
+            || step.verb.as_repeat().is_some_and(|it| it.steps.iter().any(is_stop))
+    }
+    file.variant(None).is_ok_and(|scenario| scenario.steps.iter().any(is_stop))
+}
+
+/// The result of running all tabs of a chapter.
+struct Review {
+    /// The lesson, followed by its answers.
+    recordings: Vec<Recording>,
+    has_failed_tab: bool,
+}
+
+/// Runs all tabs of a chapter. Prints its warnings, and the errors of Type and Check.
+fn review(chapter: &Input, seed: OneSeed) -> Result<Review, String> {
+    let file = &chapter.file;
+    let recordings = page::record_films(chapter, &PageRuns { seed, ..PageRuns::default() })?;
+    let seed = seed.given.or(chapter.seed()).unwrap_or(page::DEFAULT_SEED);
+
+    let mut warnings = Vec::from_iter(recordings.iter().find_map(|recording| room::warning(&recording.film)));
+    if has_watch(file) {
+        for answer in [None].into_iter().chain(file.answers().map(Some)) {
+            warnings.extend(undrawn::warnings(file, &chapter.scenario(answer, &[])?));
+        }
+    }
+
+    for start in [Tab::Type, Tab::Check].into_iter().filter_map(|tab| file.start_of(tab)) {
+        Forecast::new(true).runs(&start.scenario, seed, 1).admit_serial()?;
+        let of_tab = |text: &String| Warning::new(None, text.as_str(), "check the tabs in \"chapter\"");
+        warnings.extend(start.scenario.warnings.iter().map(of_tab));
+    }
+    let mut errors = Vec::from_iter(rehearsal::type_prompts(file, seed).err());
+    match rehearsal::leave_task_untouched(file, seed) {
+        Ok(warning) => warnings.extend(warning),
+        Err(error) => errors.push(error),
+    }
+
+    // The answers share the steps before the question, and so their warnings.
+    for (index, warning) in warnings.iter().enumerate() {
+        if warnings[..index].iter().all(|earlier| earlier.text != warning.text) {
+            warning.print(file);
+        }
+    }
+    errors.iter().for_each(|error| out::eprintln(error));
+    Ok(Review { recordings, has_failed_tab: !errors.is_empty() })
+}
+
+/// Returns the exit code. A chapter that has failed is written too, so that its author can look at it.
+fn write(html: &Path, course: &[Input], args: &LearnArgs) -> Result<u8, String> {
+    let reads = args.chapters.iter().chain(&args.simulator).chain(&args.labels);
+    files::check(&Vec::from_iter(reads.map(PathBuf::as_path)), &[("--html", args.html.as_ref())])?;
+    let module = args.simulator.as_deref().map(page::read_simulator).transpose()?;
+    let simulator = module.as_deref().or(::page::SIMULATOR).filter(|_| !args.films_only);
+
+    let mut recordings: Vec<Recording> = Vec::new();
+    let mut has_failed_tab = false;
+    for chapter in course {
+        let review = review(chapter, args.seed)?;
+        recordings.extend(review.recordings);
+        has_failed_tab |= review.has_failed_tab;
+    }
+    let films: Vec<&str> = recordings.iter().map(|recording| recording.film.as_str()).collect();
+    let page = ::page::page(&films, simulator);
+
+    film::save(html, page.as_bytes())?;
+    out::plain(&format!("{}: {} kB. Open it in a browser.\n", html.display(), page.len() / 1000));
+    if simulator.is_none() && !args.films_only {
+        page::print_missing_simulator("The file has only the tab Watch, and lacks Try, Type and Check");
+    }
+    for chapter in course.iter().filter(|chapter| simulator.is_none() && !has_watch(&chapter.file)) {
+        out::plain(&format!("{} has no Watch, so the file does not show it.\n", chapter.file.name));
+    }
+
+    page::print_failures(&recordings);
+    let verdicts = recordings.iter().map(|recording| recording.verdict);
+    let failed =
+        verdicts.chain(has_failed_tab.then_some(Verdict::Expectation)).find(|it| *it != Verdict::Pass);
+    Ok(failed.map_or(0, |verdict| verdict.exit_code()))
+}
