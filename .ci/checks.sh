@@ -126,6 +126,7 @@ check plans-shortcuts 90 "checked python" "
     three-racks-one-controller two-racks-and-a-witness version-4.0 --jobs 2
   $judge_plans division two-racks two-replicas-acks-1"
 check plans-on-kafka 60 "checked python java" "$judge_plans kafka two-replicas-acks-1 min-isr-2-unclean version-3.9"
+check plans-of-the-course 20 "checked page-modules" "cd page && HIGHWATER=../$checked FULL_SEARCH=1 node check plans"
 check plans-and-chaos 180 "checked python" "tests/judge_of_plans/plans-and-chaos $checked --jobs 2"
 
 job nightly lints
