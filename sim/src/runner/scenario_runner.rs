@@ -73,6 +73,8 @@ pub struct ScenarioRunner {
     /// The reports of the steps that were executed.
     pub reports: Vec<StepReport>,
     pub step_listener: Option<StepListener>,
+    /// Interrupts a simulated run once it returns true. Unlike a [`Handle`], it does so at the same event each time.
+    pub is_over_budget: Option<fn(&World) -> bool>,
     pub(super) servers: Servers,
     /// The results commands that ran before any input was sent.
     pub(super) initial_results: Vec<ResultCommand>,
@@ -174,6 +176,7 @@ impl ScenarioRunner {
             scenario,
             reports: Vec::new(),
             step_listener: None,
+            is_over_budget: None,
             servers: Servers::default(),
             not_ready: None,
             initial_results: Vec::new(),

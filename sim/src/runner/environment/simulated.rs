@@ -283,6 +283,9 @@ fn advance(
         }
         if interval != last_interval {
             runner.check_interrupt(now)?;
+            if runner.is_over_budget.is_some_and(|is_over| is_over(stage.world())) {
+                return Err(RunFailure::Interrupted);
+            }
             runner.drop_long_film(stage.world_mut());
         }
         last_interval = interval;
