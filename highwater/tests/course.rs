@@ -55,15 +55,12 @@ fn exercises_fail_without_their_decisive_step() {
     }
 }
 
-/// Returns the course pages in exercise order.
-fn pages() -> Vec<String> {
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/course");
-    let mut paths: Vec<PathBuf> = std::fs::read_dir(docs)
-        .expect("the docs directory is readable")
-        .map(|entry| entry.expect("the directory entry is readable").path())
-        .collect();
-    paths.sort();
-    paths.iter().map(|path| std::fs::read_to_string(path).expect("the page is readable")).collect()
+/// Returns the name of each exercise's scenario, with the commands that solve it in the shell.
+fn typed_solutions() -> Vec<(String, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/exercises");
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let name = |path: &Path| path.file_stem().unwrap().to_string_lossy().into_owned();
+    paths.map(|path| (name(&path), std::fs::read_to_string(&path).unwrap())).collect()
 }
 
 fn named(name: &str) -> scenario::ScenarioFile {
@@ -73,21 +70,12 @@ fn named(name: &str) -> scenario::ScenarioFile {
     scenario::load(path).unwrap_or_else(|e| panic!("{e}"))
 }
 
-/// Returns the commands that a page asks the reader to type, and the scenario for them.
-fn typed(page: &str) -> Option<(&str, &str)> {
-    let (_, rest) = page.split_once("In `highwater shell ")?;
-    let (name, rest) = rest.split_once(" --seed 1`")?;
-    let lines = rest.split_once("```text\n")?.1.split_once("```")?.0;
-    Some((name, lines))
-}
-
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn documented_commands_solve_their_exercises() {
-    let all = pages();
-    let all: Vec<(&str, &str)> = all.iter().filter_map(|page| typed(page)).collect();
-    assert_eq!(all.len(), 13, "every page but the twelfth has commands to type");
-    for (name, lines) in all {
+fn typed_commands_solve_their_exercises() {
+    let all = typed_solutions();
+    assert_eq!(all.len(), 13, "every exercise but the twelfth has commands to type");
+    for (name, lines) in &all {
         let file = named(name);
         let exercise = file.variant(None).expect("the base variant is valid");
         let mut shell =
@@ -106,14 +94,5 @@ fn documented_commands_solve_their_exercises() {
         assert!(grade.is_solved(), "{name}: {grade:#?}\n{}", reply.text);
         let (printed, reason) = verdict(Path::new("my.json"), text, 1);
         assert_eq!(printed, Verdict::Pass, "{name}, replayed: {reason:?}");
-    }
-}
-
-#[test]
-fn every_exercise_has_its_page() {
-    let pages = pages().concat();
-    for path in exercises() {
-        let name = path.file_stem().expect("the path has a file name").to_string_lossy().into_owned();
-        assert!(pages.contains(&format!("highwater run {name}")), "no page shows how to run {name}");
     }
 }

@@ -85,9 +85,8 @@ fn paths_that_the_documents_name_exist() {
         r"^(link|disk|process|dc1|strimzi\.io|target|OWNER)/|/release/|B/s$|^(run|my-\w+|move|lab|\./prepare)\.",
     );
     let (mut checked, mut missing) = (0, Vec::new());
-    // Start, Guides and the exercises name the reader's own files.
-    let exercise = regex(r"^docs/course/\d");
-    for document in documents().filter(|page| !is_start_or_guide(page) && !exercise.is_match(page)) {
+    // Start and Guides name the reader's own files.
+    for document in documents().filter(|page| !is_start_or_guide(page)) {
         let text = read(&document);
         let readers_files = files_in_examples(&text);
         for block in mentions(&text) {

@@ -10,7 +10,7 @@ const GLOSSARY: &str = "glossary.md";
 const GENERATED_PAGES: [&str; 5] = ["cli.md", "format.md", "labs.md", "incidents.md", "checker-names.md"];
 
 /// The entries of the glossary that get no links.
-const UNLINKED_TERMS: [&str; 17] = [
+const UNLINKED_TERMS: [&str; 19] = [
     // Nearly every paragraph has one of these.
     "Broker",
     "Fault",
@@ -21,6 +21,7 @@ const UNLINKED_TERMS: [&str; 17] = [
     "Program",
     "Topic",
     // These have other meanings too, as in "a database's transaction" and "a lab sheet".
+    "Chapter",
     "Committed",
     "Exercise",
     "Finding",
@@ -29,6 +30,7 @@ const UNLINKED_TERMS: [&str; 17] = [
     "Lab",
     "Lesson",
     "Shrinking",
+    "Task",
     "Transaction",
 ];
 
@@ -134,8 +136,7 @@ fn the_first_use_of_a_term_links_to_the_glossary() {
 /// Checks only that the example exists. `.ci/manual` runs it.
 #[test]
 fn a_page_opens_with_its_purpose_and_an_example() {
-    let mut pages = written_pages(&["Concepts", "Reference"]);
-    pages.retain(|page| !page.starts_with("course/"));
+    let pages = written_pages(&["Concepts", "Reference"]);
     assert!(pages.len() > 20, "only {} pages were found", pages.len());
 
     for page in pages {

@@ -94,7 +94,7 @@ test("every chapter loads whole and fits a phone, and every link and anchor in i
 });
 
 test("search leads from a nested page to a page with the word", async () => {
-  const page = await visit(`${base}course/`);
+  const page = await visit(`${base}guides/teach.html`);
   await page.getByRole("button", { name: /search/i }).click();
   await page.getByRole("searchbox").pressSequentially("unclean");
   await page.getByText(/search results for 'unclean'/).waitFor();
