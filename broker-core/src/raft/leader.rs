@@ -78,7 +78,7 @@ pub(super) struct LeaderState {
     observers: SortedMap<ReplicaKey, ReplicaProgress>,
     /// The other voters that fetched since the check-quorum timer was last set.
     fetched_voters: Vec<i32>,
-    check_quorum_timeout: Nanos,
+    pub(super) check_quorum_timeout: Nanos,
     /// Deadline for a majority to have fetched; `None` if the leader is the only voter.
     pub(super) check_quorum_deadline: Option<Instant>,
     begin_quorum_interval: Nanos,

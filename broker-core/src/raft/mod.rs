@@ -35,6 +35,7 @@ mod config;
 mod election;
 mod fetch;
 pub mod format;
+mod inspect;
 mod leader;
 mod log;
 mod open;

@@ -21,6 +21,11 @@ impl ReplicaManager {
         (slowest.log_end_offset < view.log_end_offset).then_some(slowest)
     }
 
+    /// Returns the time at which this broker next looks for followers whose lag timer has expired.
+    pub fn next_isr_check(&self) -> Instant {
+        self.schedule.shrink
+    }
+
     /// Returns true if a replica acknowledges nothing until a sync has finished.
     pub fn awaits_sync(&self, topic: &str, partition: i32) -> bool {
         self.replica_named(topic, partition).is_some_and(|p| p.flush_barrier.is_some() || !p.may_append())

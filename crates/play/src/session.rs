@@ -13,7 +13,7 @@ use shell::Shell;
 use shell::grade::Exercise;
 
 use crate::error::RequestError;
-use crate::input::Input;
+use crate::input::{Input, NoEffect};
 use crate::{Platform, Simulator, run};
 
 /// The name and the title of a session's scenario.
@@ -79,6 +79,10 @@ struct Screen {
     edit: Option<(String, String)>,
     /// The speed that `pace` has set.
     pace: Option<f64>,
+    /// True if the last input has asked for the next change, and there is none.
+    unchanged: bool,
+    /// True if the last input was a click that was refused.
+    refused: bool,
 }
 
 struct Session {
@@ -175,7 +179,12 @@ impl Session {
     fn apply(&mut self, inputs: &[Input]) -> Screen {
         let mut screen = Screen::default();
         for input in inputs {
-            let reply = input.apply(&mut self.shell);
+            let result = input.apply(&mut self.shell);
+            screen.unchanged = matches!(result, Err(NoEffect::Unchanged(_)));
+            screen.refused = matches!(result, Err(NoEffect::Refused(_)));
+            let reply = result.unwrap_or_else(|(NoEffect::Unchanged(text) | NoEffect::Refused(text))| {
+                shell::Reply { text, ..shell::Reply::default() }
+            });
             self.inputs += 1;
             screen.output.push_str(&reply.text);
             keep_end(&mut screen.output);

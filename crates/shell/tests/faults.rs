@@ -369,7 +369,7 @@ fn faults_can_be_typed_as_the_page_writes_them() {
     {
         let printed = typed.line(&act.describe("broker-1")).text;
         assert_eq!(typed.status(), 0, "{act:?}: {printed}");
-        clicked.act(&act, "broker-1").unwrap();
+        clicked.act(&act, "broker-1", 0).unwrap();
         typed.line("wait 10s");
         clicked.line("wait 10s");
     }

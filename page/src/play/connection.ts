@@ -12,8 +12,7 @@ export type Input =
   | Act
   | { readonly kind: "cut_from_nodes"; readonly target: string }
   | { readonly kind: "slow" | "wipe" | "cut_responses"; readonly target: string }
-  /** Without `other`, it heals the links of the target, but not those to a process that is cut off itself. */
-  | { readonly kind: "heal_link"; readonly target: string; readonly other?: string }
+  | { readonly kind: "heal_link"; readonly target: string; readonly other: string }
   | { readonly kind: "hold" | "release"; readonly target: string; readonly api: string }
   | {
       readonly kind: "send";
@@ -23,7 +22,9 @@ export type Input =
       readonly partition?: number;
     }
   | { readonly kind: "acks"; readonly target: string; readonly acks: string }
-  | { readonly kind: "next_change" | "preferred_election" }
+  | { readonly kind: "preferred_election"; readonly topic?: string; readonly partition?: number }
+  /** `disk` is true if the picture shows what is on disk, so that a flush is a change. */
+  | { readonly kind: "next_change"; readonly disk?: boolean }
   | { readonly kind: "lines"; readonly text: string }
   | { readonly kind: "interrupt" | "end_of_input" }
   | { readonly kind: "edited"; readonly path: string; readonly text: string }

@@ -15,6 +15,10 @@ pub struct Cause {
     pub text: String,
     /// The node, client or topic that it is about.
     pub actor: Option<String>,
+    /// The processes that `text` lists: the brokers that could lead, or the ends of a cut.
+    pub nodes: Vec<String>,
+    /// How many replicas or voters there are, and how many are needed.
+    pub shortfall: Option<(usize, usize)>,
     /// The step that it is.
     pub step: Option<CausingStep>,
     /// The setting that decides it.

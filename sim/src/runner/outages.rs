@@ -19,6 +19,9 @@ impl ScenarioRunner {
         if self.observer.outages.sample_is_due(world.now()) {
             self.sample_outages(world);
         }
+        if self.observer.recorder.is_recording() {
+            self.sample_film_if_due(world);
+        }
     }
 
     #[inline(never)]

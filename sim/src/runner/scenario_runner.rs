@@ -108,6 +108,8 @@ pub struct ScenarioRunner {
     pub(super) rng: SimRng,
     /// The processes behind each name that `as`, `repeat` or a background command defined.
     pub(super) aliases: SortedMap<String, Vec<String>>,
+    /// The `acks` of each producer for which a `send` step has set them.
+    pub(super) producer_acks: SortedMap<String, scenario::Acks>,
     /// The time of the last step that changed the cluster.
     pub(super) changed_at: SimTime,
     /// The number of `command` steps so far, without those of chaos.
@@ -201,6 +203,7 @@ impl ScenarioRunner {
             expects_intercepts: false,
             seed,
             rng: derive(seed, "steps"),
+            producer_acks: SortedMap::new(),
             aliases: SortedMap::new(),
             changed_at: SimTime::ZERO,
             commands: 0,

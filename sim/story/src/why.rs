@@ -383,7 +383,11 @@ fn failure_chain(run: &Run, partition: &Partition, commit: &Commit, end: Micros)
 }
 
 fn weak_acks<'a>(run: &'a Run, message: &Message) -> Option<&'a str> {
-    run.client_setting(&run.processes[message.producer].name, "acks")
+    let producer = &run.processes[message.producer].name;
+    let change = run.acks_changes.iter().rfind(|it| it.process == *producer && it.at <= message.made);
+    change
+        .map(|it| it.acks.as_str())
+        .or_else(|| run.client_setting(producer, "acks"))
         .filter(|acks| matches!(*acks, "0" | "1"))
 }
 

@@ -159,6 +159,25 @@ pub enum Acks {
 }
 
 impl Acks {
+    /// Parses a value of the setting `acks`.
+    pub fn from_name(name: &str) -> Option<Acks> {
+        match name {
+            "0" => Some(Acks::None),
+            "1" => Some(Acks::Leader),
+            "all" | "-1" => Some(Acks::All),
+            _ => None,
+        }
+    }
+
+    /// Returns the value of the setting `acks`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Acks::None => "0",
+            Acks::Leader => "1",
+            Acks::All => "all",
+        }
+    }
+
     /// Returns the value used in Produce requests.
     pub fn code(self) -> i16 {
         match self {
@@ -215,11 +234,7 @@ impl ProducerConfig {
     /// Validates and parses string settings.
     pub fn parse(given: &Settings) -> Result<ProducerConfig, ConfigError> {
         let values = Values::new(ClientKind::Producer, given)?;
-        let acks = match values.text("acks") {
-            Some("0") => Acks::None,
-            Some("1") => Acks::Leader,
-            _ => Acks::All,
-        };
+        let acks = values.text("acks").and_then(Acks::from_name).unwrap_or(Acks::All);
         let compression = values
             .text("compression.type")
             .and_then(Compression::from_name)

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 pub use identity::{EpochStarts, RecordId, TopicEpoch};
-pub use named::NamedMessage;
+pub use named::{NamedMessage, ProducerLine};
 pub use wire::TopicPartition;
 use wire::batch::{Record, TimestampType};
 use wire::sans_io::{Endpoint, Instant, Nanos};

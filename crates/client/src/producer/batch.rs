@@ -11,6 +11,7 @@ use wire::sans_io::Instant;
 use wire::{Codecs, Compression, Rope};
 
 use super::NewRecord;
+use crate::config::Acks;
 use crate::event::SubmittedMessage;
 
 /// Producer id, epoch and sequence number that an idempotent producer assigns to a batch when it is first
@@ -30,6 +31,14 @@ pub struct Stamp {
 impl Stamp {
     /// Stamp of a non-idempotent producer.
     pub const NONE: Stamp = Stamp { producer_id: -1, producer_epoch: -1, base_sequence: -1 };
+}
+
+/// The guarantees with which a batch is sent, in all its attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SendMode {
+    pub acks: Acks,
+    /// True if the batch gets sequence numbers.
+    pub is_idempotent: bool,
 }
 
 /// Encoding options of a producer's batches.
@@ -107,6 +116,7 @@ pub(super) struct ProducerBatch {
     pub original_maybe_appended: bool,
     /// Bytes charged to `buffer.memory`.
     pub memory: usize,
+    pub mode: SendMode,
     pub stamp: Stamp,
     /// Number of batches of its partition that were numbered before it.
     pub ordinal: u64,
@@ -137,6 +147,7 @@ impl ProducerBatch {
             maybe_appended: false,
             original_maybe_appended: false,
             memory: limit,
+            mode: SendMode { acks: Acks::All, is_idempotent: true },
             stamp: Stamp::NONE,
             ordinal: 0,
             body: Body::Open {
@@ -192,6 +203,11 @@ impl ProducerBatch {
         builder.append_plain(record.timestamp, record.key, record.value?);
         messages.push(record.message);
         Some(builder.len() - before)
+    }
+
+    /// Makes the batch refuse further records.
+    pub fn seal(&mut self) {
+        self.sealed = true;
     }
 
     /// Returns true if the batch accepts no more records.
@@ -324,6 +340,7 @@ impl ProducerBatch {
                 *next_id += 1;
                 part.maybe_appended = self.maybe_appended;
                 part.is_part = true;
+                part.mode = self.mode;
                 part.try_append(codec, CompressionRatio::INITIAL, &new);
                 parts.push_back(part);
             }

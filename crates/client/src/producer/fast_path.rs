@@ -32,7 +32,7 @@ impl Producer {
         timeout_ms: i32,
         drained: Vec<Drained>,
     ) -> impl FnOnce(i32, &str) -> Rope + use<> {
-        let acks = self.config.acks.code();
+        let acks = drained[0].acks.code();
         move |correlation, client_id| {
             let mut request = produce::Request { acks, timeout_ms, topic_id, partitions: SmallVec::new() };
             for Drained { partition: index, records, .. } in drained {

@@ -41,7 +41,8 @@ use crate::net::{Completion, Outcome, SendOptions};
 /// The producer's id and epoch, and pending changes to them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Idempotence {
-    enabled: bool,
+    /// True if any batch may need sequence numbers.
+    pub enabled: bool,
     identity: Option<ProducerIdAndEpoch>,
     /// True while InitProducerId is in flight.
     init_in_flight: bool,

@@ -7,6 +7,7 @@ use wire::sans_io::Instant;
 use wire::timer::{Timer, TimerSetting};
 
 use super::Producer;
+use crate::config::Acks;
 use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::Metadata;
 use crate::net::ConnectionView;
@@ -61,6 +62,16 @@ impl Producer {
     /// Returns the messages of each batch that waits to be sent.
     pub fn queued_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
         self.accumulator.queued_batches()
+    }
+
+    /// Returns the messages of each batch without an outcome.
+    pub fn pending_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
+        self.accumulator.pending_batches().map(|(partition, batch)| (partition, batch.messages()))
+    }
+
+    /// Returns the `acks` of a partition's first batch without an outcome, or else those of its next batch.
+    pub fn acks_for(&self, partition: &TopicPartition) -> Acks {
+        self.accumulator.acks_for(partition)
     }
 
     pub fn metadata(&self) -> &Metadata {

@@ -50,6 +50,7 @@ use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
 use accumulator::{Accumulator, SlotIndex};
+pub(crate) use batch::SendMode;
 use idempotence::Idempotence;
 pub use inspect::BatchWait;
 pub use transaction::TransactionState;
@@ -167,6 +168,17 @@ impl Producer {
 
     pub fn config(&self) -> &ProducerConfig {
         &self.config
+    }
+
+    /// Changes the mode of the records that are submitted from now on. Earlier records keep theirs.
+    ///
+    /// Java's producer cannot do this. It lets a lesson compare values of `acks` with the same connections and metadata.
+    pub(crate) fn set_mode(&mut self, mode: SendMode) {
+        assert!(self.transactions.is_none(), "a transaction needs acks=all and idempotence");
+        self.config.acks = mode.acks;
+        self.config.idempotence = mode.is_idempotent;
+        self.idempotence.enabled |= mode.is_idempotent;
+        self.accumulator.set_mode(mode);
     }
 
     /// Returns the index of a topic and includes it in all future metadata requests.

@@ -129,7 +129,8 @@ impl Producer {
                 records: part.messages.clone(),
             });
         }
-        let (acks, call) = (self.config.acks, SenderCall::Produce(call));
+        let acks = drained[0].acks;
+        let call = SenderCall::Produce(call);
         let timeout_ms = self.net.request_timeout().as_millis().min(i32::MAX as u64) as i32;
         let options = SendOptions { version, timeout: None, expects_response: acks != Acks::None };
         if let Some(topic) = self.fast_path_topic(&drained, version) {
@@ -144,9 +145,8 @@ impl Producer {
             };
             self.net.send(now, node, &request, options, call, out);
         }
-        while self.config.acks == Acks::None {
-            let Some(completion) = self.net.next_completion() else { break };
-            self.on_request_completed(now, completion, codecs, out);
+        if acks == Acks::None {
+            self.handle_completions(now, codecs, out);
         }
     }
 
@@ -327,7 +327,7 @@ impl Producer {
             // The batch is in the log, but the leader no longer knows its offset.
             return self.on_batch_acked(slot, &batch, -1, out);
         }
-        batch.maybe_appended |= may_be_appended(result.error, self.config.acks);
+        batch.maybe_appended |= may_be_appended(result.error, batch.mode.acks);
         if result.error == ErrorCode::MESSAGE_TOO_LARGE && batch.count() > 1 {
             self.warn_of_split(slot, &batch, result);
             out.event(|| ClientEvent::BatchSplit { records: batch.messages() });
@@ -387,7 +387,7 @@ impl Producer {
         let receipt = Receipt {
             broker: batch.broker,
             sent: batch.last_attempt,
-            acks: self.config.acks.code(),
+            acks: batch.mode.acks.code(),
             is_retry: batch.attempts > 0,
             is_transactional: self.transactions.is_some(),
         };

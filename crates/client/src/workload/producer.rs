@@ -12,14 +12,14 @@ use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use super::polled::NumberedText;
 use super::{MESSAGE_HEADER, Rate, RecordTemplate};
 use crate::Rng;
-use crate::config::{ConfigError, ProducerConfig, Settings};
+use crate::config::{Acks, ConfigError, ProducerConfig, Settings};
 use crate::error::ClientError;
-use crate::event::{ClientEvent, NamedMessage, SubmittedMessage};
+use crate::event::{ClientEvent, NamedMessage, ProducerLine, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
 use crate::mutant::Mutants;
 use crate::net::min_deadline;
-use crate::producer::{NewRecord, Producer, SendError};
+use crate::producer::{NewRecord, Producer, SendError, SendMode};
 
 /// Messages that become due within one tick are sent together at its end, like an application thread that
 /// sleeps and then catches up. Slower producers send each message when it is due.
@@ -77,6 +77,7 @@ pub struct ProducerClient {
     named: VecDeque<(NamedMessage, Instant)>,
     /// True if the template's values are the names of the messages.
     values_are_names: bool,
+    declared_acks: Acks,
 }
 
 impl ProducerClient {
@@ -85,6 +86,7 @@ impl ProducerClient {
         assert!(spec.rate.per > Nanos::ZERO, "the period of a rate is not zero");
         let mut config = ProducerConfig::parse(&spec.config)?;
         config.common.mutants = spec.mutants;
+        let declared_acks = config.acks;
         let producer = Producer::new(config, &spec.name, spec.bootstrap.clone(), rng);
         let values_are_names =
             spec.template.as_ref().is_some_and(|template| template.values_are_names(spec.count));
@@ -104,6 +106,7 @@ impl ProducerClient {
             key: NumberedText::default(),
             named: VecDeque::new(),
             values_are_names,
+            declared_acks,
         })
     }
 
@@ -159,7 +162,26 @@ impl ProducerClient {
     fn queue_named(&mut self, now: Now, lines: &[u8]) {
         assert_eq!(self.spec.count, Some(0), "only a producer without messages of its own sends named ones");
         let text = String::from_utf8_lossy(lines);
-        self.named.extend(text.lines().map(|line| (NamedMessage::from_line(line), now.mono)));
+        for line in text.lines() {
+            match ProducerLine::decode(line) {
+                ProducerLine::Send(message) => self.named.push_back((message, now.mono)),
+                ProducerLine::Prepare(acks) => self.use_acks(Some(acks)),
+            }
+        }
+    }
+
+    /// Sends the next messages as a producer with these `acks` would. `None` stands for those of its own settings.
+    fn use_acks(&mut self, acks: Option<Acks>) {
+        let acks = acks.unwrap_or(self.declared_acks);
+        if acks == self.producer.config().acks {
+            return;
+        }
+
+        let mut settings = self.spec.config.clone();
+        settings.insert("acks".into(), acks.name().into());
+        // Kafka refuses an explicit `enable.idempotence=true` without acks=all. Here idempotence is off meanwhile.
+        let is_idempotent = ProducerConfig::parse(&settings).is_ok_and(|config| config.idempotence);
+        self.producer.set_mode(SendMode { acks, is_idempotent });
     }
 
     fn send_due(&mut self, now: Now, out: &mut Outputs) {
@@ -259,11 +281,13 @@ impl ProducerClient {
     /// Sends the first of the named messages, which stays in the queue if `send` blocks.
     #[cold]
     fn send_named(&mut self, now: Now, topic: TopicIndex, message: SubmittedMessage, out: &mut Outputs) {
-        let (NamedMessage { name, key }, _) =
-            self.named.front().expect("the caller has found a named message");
+        let (NamedMessage { name, key, partition, acks }, _) =
+            self.named.front().expect("the caller has found a named message").clone();
+        self.use_acks(acks);
+
         let id = format!("{}-{}", self.spec.name, message.number);
         let record = NewRecord {
-            partition: self.spec.partition,
+            partition: partition.or(self.spec.partition),
             timestamp: now.wall_ms,
             key: key.as_deref().map(str::as_bytes),
             value: Some(name.as_bytes()),
@@ -290,8 +314,7 @@ impl ProducerClient {
         let text = template.render(&self.spec.name, message.number, now.wall_ms);
         // A message that has been blocked was named at its first attempt.
         if self.values_are_names && message.at == now.mono {
-            let named =
-                NamedMessage { name: text.value.as_str().into(), key: text.key.as_deref().map(Arc::from) };
+            let named = NamedMessage::new(&text.value, text.key.as_deref());
             out.event(|| ClientEvent::MessageNamed { number: message.number, message: named });
         }
 

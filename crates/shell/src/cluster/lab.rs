@@ -182,8 +182,12 @@ impl Lab {
         Ok(result)
     }
 
-    fn sim(&self) -> Option<(&World, &ScenarioRunner)> {
+    pub(super) fn sim(&self) -> Option<(&World, &ScenarioRunner)> {
         self.sim.as_deref().map(|(world, runner)| (world, runner))
+    }
+
+    pub(crate) fn is_filmed(&self) -> bool {
+        self.sim().is_some_and(|(_, runner)| runner.observer.recorder.is_recording())
     }
 
     /// True if the simulator has failed and the world was lost.
@@ -213,6 +217,15 @@ impl Lab {
         }
         self.steps.push(session_step);
         Ok(output)
+    }
+
+    /// Executes and records a step as a scenario file has it, if it is valid there.
+    pub(crate) fn play_written(&mut self, json: Value) -> Result<(), String> {
+        let (_, runner) = self.sim().ok_or("the cluster was lost; use `back` to restore it")?;
+        let intercepts = runner.observer.intercepts.iter().filter_map(|(name, _)| name.map(str::to_owned));
+        let step = scenario::parse_step(&runner.scenario, 0, &json, &intercepts.collect())
+            .map_err(|error| error.text)?;
+        self.play(SessionStep::Written(Arc::new((json, step)))).map(drop)
     }
 
     /// Starts a background command under a new process name.
@@ -310,13 +323,6 @@ impl Lab {
         clients.iter().map(|client| (client.name.clone(), client.processes())).collect()
     }
 
-    /// Checks that a step would be valid in the session's scenario file.
-    pub(crate) fn check_step(&self, step: &SessionStep) -> Result<(), String> {
-        let (_, runner) = self.sim().ok_or("the cluster was lost; use `back` to restore it")?;
-        let parsed = scenario::parse_step(&runner.scenario, 0, &step.to_json(), &SortedSet::new());
-        parsed.map(drop).map_err(|error| error.text)
-    }
-
     /// Returns the virtual time in nanoseconds.
     pub fn now(&self) -> u64 {
         self.sim().map_or(0, |(world, _)| world.now().0)
@@ -341,7 +347,10 @@ impl Lab {
 
     /// True if the session has cut a link at some time.
     pub fn has_cut_links(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step, SessionStep::Cut(..) | SessionStep::Disconnect(_)))
+        self.steps.iter().any(|step| match step {
+            SessionStep::Written(written) => matches!(written.1.verb, scenario::Verb::Cut(_)),
+            step => matches!(step, SessionStep::Cut(..) | SessionStep::Disconnect(_)),
+        })
     }
 
     pub fn step_count(&self) -> usize {

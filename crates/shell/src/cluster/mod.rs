@@ -9,6 +9,8 @@ pub mod containers;
 pub mod expectations;
 pub mod lab;
 pub mod names;
+mod network;
+mod next_change;
 mod nodes;
 pub mod project;
 pub mod rate;

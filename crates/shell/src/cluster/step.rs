@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use scenario::text::shell_quote;
 use scenario::{
-    Command, Cut, Direction, Duration, DurationRange, Heal, NamedMessage, Placement, SendStep,
-    SettingChanges, Step, Target, TypedInput, Unsynced, Verb,
+    Command, Cut, Direction, Duration, DurationRange, Heal, Placement, SettingChanges, Step, Target,
+    TypedInput, Unsynced, Verb,
 };
 use serde_json::{Map, Value, json};
 use wire::sorted::SortedMap;
@@ -53,8 +53,8 @@ pub enum SessionStep {
     Reconnect(String),
     /// Cuts the links between one host and some others.
     Cut(String, Vec<String>),
-    /// Makes a producer of the scenario send a message.
-    Send(String, NamedMessage),
+    /// Any other step, as a scenario file has it and as it was parsed.
+    Written(Arc<(Value, Step)>),
 }
 
 /// A `kafka-*` command.
@@ -130,7 +130,7 @@ impl SessionStep {
     /// Returns the name of the process or cluster whose state or links this step changes.
     pub(super) fn target(&self) -> Option<&str> {
         match self {
-            Self::Wait(_) | Self::Run(_) | Self::Type { .. } | Self::Send(..) => None,
+            Self::Wait(_) | Self::Run(_) | Self::Type { .. } | Self::Written(_) => None,
             Self::Kill(name)
             | Self::Stop(name, _)
             | Self::PowerOff(name)
@@ -178,9 +178,7 @@ impl SessionStep {
             SessionStep::Cut(name, others) => {
                 Verb::Cut(Cut { b: others.iter().flat_map(targets).collect(), ..isolation(name) })
             }
-            SessionStep::Send(from, message) => {
-                Verb::Send(SendStep { from: from.clone(), messages: vec![message.clone()] })
-            }
+            SessionStep::Written(written) => return Step { index, line: 0, ..written.1.clone() },
         };
         let (placement, setting_changes) = match self {
             SessionStep::Move(.., placement) => (Some(placement.clone()), None),
@@ -238,12 +236,7 @@ impl SessionStep {
             SessionStep::Disconnect(name) => json!({ "cut": { "between": [[name], "rest"] } }),
             SessionStep::Reconnect(name) => json!({ "heal": { "between": [[name], "rest"] } }),
             SessionStep::Cut(name, others) => json!({ "cut": { "between": [[name], others] } }),
-            SessionStep::Send(from, NamedMessage { name, key: None }) => {
-                json!({ "send": **name, "from": from })
-            }
-            SessionStep::Send(from, NamedMessage { name, key: Some(key) }) => {
-                json!({ "send": **name, "from": from, "key": **key })
-            }
+            SessionStep::Written(written) => written.0.clone(),
         }
     }
 }
@@ -294,8 +287,6 @@ mod tests {
             SessionStep::Resume("broker-3".into()),
             SessionStep::PowerOff("broker-2".into()),
             SessionStep::Cut("broker-1".into(), vec!["broker-2".into(), "broker-3".into()]),
-            SessionStep::Send("shop".into(), NamedMessage { name: "A".into(), key: None }),
-            SessionStep::Send("shop".into(), NamedMessage { name: "B".into(), key: Some("k".into()) }),
             SessionStep::Wipe("broker-2".into()),
             SessionStep::Disconnect("broker-3".into()),
             SessionStep::Reconnect("broker-3".into()),
@@ -308,9 +299,7 @@ mod tests {
             ),
         ];
         let steps: Vec<Value> = session_steps.iter().map(SessionStep::to_json).collect();
-        let clients = json!({ "shop": { "producer": { "topic": "t", "count": 0 } } });
-        let text = json!({ "title": "t", "cluster": { "brokers": 3 }, "clients": clients, "steps": steps })
-            .to_string();
+        let text = json!({ "title": "t", "cluster": { "brokers": 3 }, "steps": steps }).to_string();
         let file = scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
         let parsed = file.variant(None).unwrap().steps;
         for (at, session_step) in session_steps.iter().enumerate() {

@@ -1,6 +1,7 @@
 //! Faults as timelines and the page write them: `kill broker-1`, `power off broker-2`, `cut shop off from all others`.
 
 use scenario::NamedMessage;
+use serde_json::json;
 
 use super::call::{Call, Outcome};
 use super::lifecycle;
@@ -30,8 +31,21 @@ pub enum Act {
     Cut(String),
     /// Cuts it off from all brokers and controllers, but not from clients.
     CutFromNodes,
-    /// Ends its cuts.
+    /// Lets its requests reach the brokers, but not their responses reach it.
+    CutResponses,
+    /// Makes its links to the brokers very slow.
+    Slow,
+    /// Ends its cuts and its slow links.
     Heal,
+    /// Repairs its link to this other one.
+    HealLink(String),
+    /// Kills it if it runs, and empties its disk.
+    Wipe,
+    /// Holds its requests of this kind to other nodes.
+    Hold(String),
+    Release(String),
+    /// Sets the `acks` of its next messages.
+    Acks(String),
     /// Makes it send a message. It must be a producer that waits for `send` steps.
     Send(NamedMessage),
 }
@@ -50,6 +64,13 @@ impl Act {
             Act::Cut(other) => format!("cut {target} off from {other}"),
             Act::CutFromNodes => format!("cut {target} off from the other nodes"),
             Act::Heal => format!("end the cuts of {target}"),
+            Act::CutResponses => format!("cut the responses to {target}"),
+            Act::Slow => format!("slow the links of {target}"),
+            Act::HealLink(other) => format!("heal the link between {target} and {other}"),
+            Act::Wipe => format!("wipe {target}"),
+            Act::Hold(api) => format!("hold the {api} requests of {target}"),
+            Act::Release(api) => format!("release the {api} requests of {target}"),
+            Act::Acks(acks) => format!("{target} changes to acks={acks}"),
             Act::Send(message) => format!("{target} sends {}", message.name),
         }
     }
@@ -177,11 +198,30 @@ pub fn help(first_word: &str) -> Option<String> {
     ))
 }
 
+/// Applies an act to one process, or to the nodes of `rack:NAME`.
+pub fn perform_on(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
+    let Some(rack) = target.strip_prefix("rack:") else { return perform(lab, act, target) };
+    let names = |is_inside: bool| -> Vec<String> {
+        let nodes = lab.nodes().into_iter().filter(|node| (node.rack.as_deref() == Some(rack)) == is_inside);
+        nodes.map(|node| node.name.clone()).collect()
+    };
+    let inside = names(true);
+    let outside = names(false);
+
+    match act {
+        _ if inside.is_empty() => Err(format!("there is no rack {rack}")),
+        // The nodes of the rack still reach each other.
+        Act::Isolate => lab.play_written(json!({ "cut": { "between": [inside, "rest"] } })),
+        Act::CutFromNodes => lab.play_written(json!({ "cut": { "between": [inside, outside] } })),
+        _ => inside.iter().try_for_each(|node| perform(lab, act, node)),
+    }
+}
+
 /// Applies an act to one process.
-pub fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
+fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
     let is_node = lab.cluster_of(target).is_some();
     let is_client = |name: &str| lab.clients().iter().any(|(_, all)| all.iter().any(|known| known == name));
-    let other = if let Act::Cut(other) = act { Some(other.as_str()) } else { None };
+    let other = if let Act::Cut(other) | Act::HealLink(other) = act { Some(other.as_str()) } else { None };
     for name in other.into_iter().chain([target]) {
         let is_tool = lab.cluster_of(name).is_none() && !is_client(name);
         if lab.proc(name).is_none() {
@@ -199,6 +239,10 @@ pub fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
             lifecycle::send(lab, target, if pauses { Signal::Stop } else { Signal::Continue })
         }
         Act::PowerOff if !is_node => Err(format!("{target} is a client: only a node can lose power")),
+        // The picture shows what is not on disk, so exactly that is lost.
+        Act::PowerOff if lab.is_filmed() => {
+            lab.play_written(json!({ "power_off": target, "unsynced": "lost" }))
+        }
         Act::PowerOff => lab.play(SessionStep::PowerOff(target.to_owned())).map(drop),
         Act::Start => lab.start_process(target),
         Act::Isolate => lab.set_connected(target, false),
@@ -213,15 +257,34 @@ pub fn perform(lab: &mut Lab, act: &Act, target: &str) -> Result<(), String> {
                 lab.play(SessionStep::Cut(target.to_owned(), others)).map(drop)
             }
         }
-        Act::Send(message) => {
-            let step = SessionStep::Send(target.to_owned(), message.clone());
-            lab.check_step(&step)?;
-            lab.play(step).map(drop)
+        Act::CutResponses => {
+            let peers = lab.peers(target);
+            lab.play_written(json!({ "cut": { "between": [[target], peers], "direction": "back" } }))
         }
-        Act::Heal => {
-            // Reconnecting ends all cuts of a host, also those between it and a single other.
-            lab.disconnected.insert(target.to_owned());
-            lab.set_connected(target, true)
+        Act::Slow => lab.slow_links(target),
+        Act::Heal => lab.heal_links(target),
+        Act::HealLink(other) => lab.heal_link(target, other),
+        Act::Wipe | Act::Hold(_) | Act::Release(_) if !is_node => {
+            Err(format!("{target} is a client: name a broker or a controller"))
         }
+        Act::Wipe => lifecycle::send(lab, target, Signal::Kill).and_then(|()| lab.erase(target)),
+        Act::Hold(api) => lab.hold(target, api),
+        Act::Release(api) => lab.release(target, api),
+        Act::Acks(acks) => lab.play_written(json!({ "send": [], "from": target, "acks": acks })),
+        Act::Send(message) => lab.play_written(send_step(target, message)),
     }
+}
+
+fn send_step(from: &str, message: &NamedMessage) -> serde_json::Value {
+    let mut step = json!({ "send": *message.name, "from": from });
+    if let Some(key) = message.key.as_deref() {
+        step["key"] = key.into();
+    }
+    if let Some(partition) = message.partition {
+        step["partition"] = partition.into();
+    }
+    if let Some(acks) = message.acks {
+        step["acks"] = acks.name().into();
+    }
+    step
 }

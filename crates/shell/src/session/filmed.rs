@@ -6,7 +6,7 @@ use super::sheet::SheetStyle;
 use super::{Reply, Shell};
 use crate::cluster::lab::Lab;
 use crate::cluster::names;
-use crate::commands::faults::{Act, perform};
+use crate::commands::faults::{Act, perform_on};
 use crate::lang::parse::parse;
 use crate::tutorial::encoding::unix_lines;
 
@@ -90,17 +90,25 @@ impl Shell {
         self.host.exited = false;
     }
 
-    /// Performs an act as a command that `back` undoes. An act that would change nothing is refused.
-    pub fn act(&mut self, act: &Act, target: &str) -> Result<Reply, String> {
+    /// Returns the milliseconds until the picture has changed and settled, or `None` if it stays as it is for five minutes.
+    pub fn millis_to_next_change(&mut self, counts_flushes: bool) -> Result<Option<u64>, String> {
+        self.host.lab()?.millis_to_next_change(counts_flushes)
+    }
+
+    /// Performs an act and lets `span` nanoseconds pass, as one command that `back` undoes. An act that would change nothing
+    /// is refused.
+    pub fn act(&mut self, act: &Act, target: &str, span: u64) -> Result<Reply, String> {
         self.host.forget_notes();
         let mut lab = self.host.lab()?.clone();
         let steps = lab.step_count();
-        perform(&mut lab, act, target)?;
+        perform_on(&mut lab, act, target)?;
         if lab.step_count() == steps {
             return Err(format!("{}: this changes nothing now", act.describe(target)));
         }
         self.snapshot_before(&act.describe(target));
         self.host.lab = Some(lab);
+        self.reap_jobs();
+        self.host.advance(span);
         self.reap_jobs();
         Ok(self.reply())
     }

@@ -2,7 +2,7 @@
 
 use broker_core::event::ConfigResource;
 use broker_core::metadata::{MetadataImage, ResourceType};
-use scenario::{Client, ClientKind, Scenario};
+use scenario::{Acks, Client, ClientKind, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
@@ -27,6 +27,8 @@ pub struct Producer {
     pub weak_acks: Option<ExemptionKind>,
     /// `enable.idempotence`, as it results from all settings.
     pub idempotent: bool,
+    /// `enable.idempotence`, as it would be with `acks=all`.
+    allows_idempotence: bool,
     /// `max.in.flight.requests.per.connection` is above 1.
     pub pipelined: bool,
     /// `delivery.timeout.ms`
@@ -36,19 +38,34 @@ pub struct Producer {
 impl Producer {
     fn new(name: String, topic: &str, client: &Client) -> Producer {
         let setting = |key: &str, default: &'static str| client.config.get(key).map_or(default, |v| v.trim());
-        let weak_acks = match setting("acks", "all") {
-            "0" => Some(ExemptionKind::AcksZero),
-            "1" => Some(ExemptionKind::AcksOne),
-            _ => None,
-        };
+        let weak_acks = Acks::from_name(setting("acks", "all")).and_then(weakness);
+        let allows_idempotence = is_true(setting("enable.idempotence", "true"));
         Producer {
             name,
             topic: topic.to_owned(),
             weak_acks,
-            idempotent: is_true(setting("enable.idempotence", "true")) && weak_acks.is_none(),
+            idempotent: allows_idempotence && weak_acks.is_none(),
+            allows_idempotence,
             pipelined: setting("max.in.flight.requests.per.connection", "5") != "1",
             delivery_timeout_ms: setting("delivery.timeout.ms", "120000").parse().unwrap_or(120_000),
         }
+    }
+
+    /// Returns the settings for a message to which a `send` step has given `acks`.
+    pub(crate) fn with_acks(&self, acks: Acks) -> Producer {
+        Producer {
+            weak_acks: weakness(acks),
+            idempotent: self.allows_idempotence && acks == Acks::All,
+            ..self.clone()
+        }
+    }
+}
+
+fn weakness(acks: Acks) -> Option<ExemptionKind> {
+    match acks {
+        Acks::None => Some(ExemptionKind::AcksZero),
+        Acks::Leader => Some(ExemptionKind::AcksOne),
+        Acks::All => None,
     }
 }
 

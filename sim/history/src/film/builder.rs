@@ -37,12 +37,14 @@ pub struct ProcessEvent<'a> {
 pub struct FilmBuilder {
     /// True if the contents of frames are kept.
     pub keeps_bytes: bool,
-    /// True for an interactive session, whose clones are filmed too, and whose film has no frames.
+    /// True for an interactive session, whose clones are filmed too, and whose film has only the latest frames.
     pub is_session: bool,
     /// The number of frames after which the runner gives this film up.
     pub max_frames: Option<u64>,
     pub(super) film: Film,
     pub(super) messages: Messages,
+    /// The number of batches that were acknowledged or have failed.
+    pub(super) completed_batches: usize,
     /// The cluster of the current event.
     pub(super) selected: ClusterId,
     pub(super) partition_indexes: SortedMap<(ClusterId, TopicPartition), u32>,
@@ -386,7 +388,11 @@ impl FilmBuilder {
             }
         }
         let film = &mut self.film;
-        (film.frames, film.contents) = world.take_capture().into_frames();
+        let capture = world.take_capture();
+        for fact in &mut film.facts {
+            fact.frame = fact.frame.and_then(|index| capture.kept_index(index));
+        }
+        (film.frames, film.contents) = capture.into_frames();
         let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
         film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
         film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();

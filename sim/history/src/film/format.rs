@@ -12,6 +12,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
+pub use super::mechanism::format::{AcksChange, FilmCause, FilmHold, FilmTimer, FilmWait, OffsetsPartition};
 pub use super::read::FilmError;
 pub use super::table::Columns;
 
@@ -99,6 +100,18 @@ pub struct Document {
     pub traces: Vec<Trace>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intercepts: Vec<Intercept>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub timers: Vec<FilmTimer>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub waits: Vec<FilmWait>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<FilmHold>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub offsets_partitions: Vec<OffsetsPartition>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub flushed: Option<Columns>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub acks_changes: Vec<AcksChange>,
     /// For each violation about a repeated or misplaced record: its index, and the time at which that was written.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub appended: Vec<(usize, Micros)>,

@@ -154,6 +154,7 @@ impl FilmBuilder {
                 self.messages.update_each(proc, records, |_, message| message.partition = partition_index);
             }
             ClientEvent::BatchAcked { partition, base_offset, records, .. } => {
+                self.completed_batches += 1;
                 let partition_index = self.partition_index(partition);
                 self.messages.update_each(proc, records, |index, message| {
                     message.offset = (*base_offset >= 0).then(|| base_offset + index as i64);
@@ -162,6 +163,7 @@ impl FilmBuilder {
                 });
             }
             ClientEvent::BatchFailed { fate, records, .. } => {
+                self.completed_batches += 1;
                 let fate = Fate::from(*fate);
                 self.messages.update_each(proc, records, |_, message| {
                     (message.completed, message.fate) = (Some(now), fate)

@@ -4,7 +4,7 @@
 //!   line. The world's `FrameCapture` holds the frames. Neither affects the run: the digest is the same with
 //!   a film.
 //! - Without a film, the cost is one branch per event.
-//! - Nothing is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
+//! - Only `mechanism` is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
 //!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
 //! - [`document`] converts a recording to the types of [`format`](mod@format), which are written as JSON and read from it.
 //!   The crate `story` adds the sentences. `docs/film.md` describes the format.
@@ -18,6 +18,7 @@ pub mod fact;
 pub mod format;
 mod keys;
 mod live;
+mod mechanism;
 mod messages;
 mod programs;
 mod progress;
@@ -70,6 +71,11 @@ impl Recorder {
     #[inline]
     pub fn builder(&mut self) -> Option<&mut FilmBuilder> {
         self.0.as_deref_mut()
+    }
+
+    /// Continues a recording that [`Recorder::take`] has returned.
+    pub fn put_back(&mut self, builder: Box<FilmBuilder>) {
+        self.0 = Some(builder);
     }
 
     /// Stops recording and returns the film under construction.
@@ -129,6 +135,7 @@ pub struct Film {
     pub copies: BTreeMap<(u32, u64), MessageId>,
     /// Faults, errors and the contents of records.
     pub details: Details,
+    mechanism: mechanism::Mechanism,
     pub progress: Progress,
     pub output: programs::Output,
     pub traces: Vec<format::Trace>,

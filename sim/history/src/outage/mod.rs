@@ -30,8 +30,9 @@ use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
 use crate::run::{Failure, RunHistory};
 use calls::BlockingCall;
-pub use cause::Awaited;
+pub use cause::{Awaited, TimerKind, WaitKind};
 use cause::{Chain, Diagnosis};
+pub(crate) use cause::{Countdown, PresentWait};
 use interval::{Interval, Log};
 pub use programs::UnseenWait;
 use readers::Readers;
@@ -53,6 +54,15 @@ pub struct Outages {
     next_sample: Option<SimTime>,
     detector: Detector,
     programs: programs::ProgramProcesses,
+}
+
+/// The parts of one cluster that a film shows.
+pub(crate) struct ShownParts<'a> {
+    pub cluster: ClusterId,
+    pub partitions: Vec<&'a TopicPartition>,
+    pub groups: Vec<&'a str>,
+    /// The member id and the `client.id` of each member that a group has had.
+    pub members: Vec<(&'a str, &'a str)>,
 }
 
 #[derive(Clone, Default)]
@@ -357,6 +367,41 @@ impl Outages {
         let mut clusters = (0..run.cluster_count()).map(ClusterId);
         let chain = clusters.find_map(|cluster| Diagnosis::new(sources, cluster).staying_out_of_sync());
         chain.map_or_else(Vec::new, Chain::into_causes)
+    }
+
+    /// Returns everything that waits now in a cluster.
+    pub(crate) fn present_waits(
+        &self,
+        run: &dyn RunView,
+        world: &World,
+        shown: &ShownParts<'_>,
+    ) -> Vec<PresentWait> {
+        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, shown.cluster);
+        let mut waits = diagnosis.present_waits(&shown.partitions);
+        waits.extend(self.detector.readers.present_waits(&diagnosis));
+        waits
+    }
+
+    /// Returns the timers of a cluster and its clients that are running out.
+    pub(crate) fn countdowns(
+        &self,
+        run: &dyn RunView,
+        world: &World,
+        shown: &ShownParts<'_>,
+    ) -> Vec<Countdown> {
+        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, shown.cluster);
+        let mut all = diagnosis.node_countdowns();
+        all.extend(shown.partitions.iter().filter_map(|at| diagnosis.lag_countdowns(at)).flatten());
+        for group in &shown.groups {
+            all.extend(
+                shown.members.iter().filter_map(|(id, client)| diagnosis.member_countdown(group, id, client)),
+            );
+        }
+        all.extend(diagnosis.producer_countdowns());
+
+        // A paused process does not act on its timers.
+        all.retain(|it| it.deadline > world.now().mono() && world.state(it.owner) != ProcState::Paused);
+        all
     }
 
     /// Finds the causes of a process's failure while they still hold.

@@ -78,6 +78,16 @@ impl Chain {
         self
     }
 
+    pub fn naming(mut self, nodes: impl IntoIterator<Item = String>) -> Chain {
+        self.last_mut().nodes = nodes.into_iter().collect();
+        self
+    }
+
+    pub fn shortfall(mut self, count: usize, needs: usize) -> Chain {
+        self.last_mut().shortfall = Some((count, needs));
+        self
+    }
+
     pub fn setting(mut self, setting: Setting) -> Chain {
         self.last_mut().setting = Some(setting);
         self
@@ -110,6 +120,10 @@ impl Chain {
             seen.has_expired |= (from.mono()..=until.mono()).contains(&seen.timer.deadline);
             seen.possible_gain.0 += if seen.is_futile { 0 } else { until.since(from).0 };
         }
+    }
+
+    pub fn timers(&self) -> impl Iterator<Item = Timer> {
+        self.timers.iter().map(|seen| seen.timer)
     }
 
     pub fn expired_timers(&self) -> impl Iterator<Item = TimerSetting> {
@@ -232,6 +246,11 @@ impl Chain {
             Some(reason) => self.because(reason),
             None => self,
         }
+    }
+
+    /// Returns true if not even the first link was found.
+    pub fn is_unknown(&self) -> bool {
+        self.links[0].is_unknown()
     }
 
     pub fn is_explained(&self) -> bool {

@@ -60,7 +60,7 @@ pub(crate) static STEP: Schema = Schema::Object(&Object {
           run in order.",
     fields: &KEYS,
 });
-static KEYS: [Field; 70] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 72] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 pub(crate) const COMMON: [Field; 7] = [

@@ -13,8 +13,9 @@ use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
 use checkers::{Detail, ExemptionKind, Subject};
 use reports::{ExplanationReport, RunReport, ViolationReport};
-use scenario::Scenario;
+use scenario::{Scenario, Verb};
 use sim::observer::recording::{Recording, Watch};
+use sim::runner::environment::capabilities::any_verb;
 use sim::runner::{self, RunError, RunOptions};
 
 use crate::trial::{Budget, TRIAL_RATIO, Trials};
@@ -105,6 +106,11 @@ fn budget(scenario: &Scenario, report: &RunReport, unlimited: bool) -> Budget {
 
 /// Returns the `acks` of the producer of a finding's message, or of the topic's producers if they all have the same.
 fn acks(scenario: &Scenario, finding: &Finding) -> String {
+    // The `acks` then differ from message to message. The reason of an allowed loss names them.
+    if any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Send(send) if send.acks.is_some())) {
+        return String::new();
+    }
+
     let producers = Settings::from_scenario(scenario).producers;
     let sender = match finding.violation.detail {
         Detail::Message(message) | Detail::TwoMessages(message, _) | Detail::Order { message, .. } => {

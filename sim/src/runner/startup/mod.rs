@@ -39,10 +39,8 @@ impl ScenarioRunner {
         self.select(ClusterId::FIRST);
         let origin = env.now();
         self.observer.start(origin);
-        if let (Some(reel), Some(stage)) = (self.observer.recorder.builder(), env.simulator())
-            && !reel.is_session
-        {
-            stage.world_mut().start_capture(reel.keeps_bytes);
+        if let Some(stage) = env.simulator() {
+            self.begin_film(stage.world_mut());
         }
         let needs_intercepts = self.expects_intercepts || super::uses_intercepts(&scenario);
         if let Some(stage) = env.simulator().filter(|_| needs_intercepts) {

@@ -13,7 +13,8 @@ mod transactions;
 
 use broker_core::event::ConfigResource;
 use history::film::format::{
-    Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Loss, Node, Outage,
+    AcksChange, Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Loss, Node,
+    Outage,
 };
 
 use crate::curve::{Count, Curve};
@@ -51,6 +52,7 @@ pub struct Run {
     pub faults: Vec<HostFault>,
     pub results: Results,
     pub intercepts: Vec<Intercept>,
+    pub acks_changes: Vec<AcksChange>,
     pub focus: Option<Focus>,
     pub lanes: Vec<Lane>,
     /// By the film's index. One that was requested but never created has no commits.
@@ -85,6 +87,7 @@ impl Run {
             faults: std::mem::take(&mut document.faults),
             results: Results::read(std::mem::take(&mut document.results)),
             intercepts: std::mem::take(&mut document.intercepts),
+            acks_changes: std::mem::take(&mut document.acks_changes),
             focus: document.focus.take(),
             lanes: Vec::new(),
             partitions: Vec::new(),

@@ -11,6 +11,7 @@
 //!
 //! The bytes are stored in the world's `ChunkStore`.
 
+mod durable;
 mod fault;
 mod file;
 mod journal;

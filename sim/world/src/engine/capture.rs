@@ -38,7 +38,8 @@ pub struct CapturedFrame {
 #[derive(Clone, Debug, Default)]
 struct EndState {
     generation: u32,
-    in_flight: VecDeque<u32>,
+    /// Index and size of each frame.
+    in_flight: VecDeque<(u32, u32)>,
     /// Correlation id and API key of each request that has no response yet.
     pending_requests: VecDeque<(i32, i16)>,
     /// The number of SASL tokens that this end will send without a request header, after SaslHandshake v0.
@@ -49,6 +50,10 @@ struct EndState {
 #[derive(Clone, Debug, Default)]
 pub struct FrameCapture {
     frames: Vec<CapturedFrame>,
+    /// The number of frames that must be kept, if not all.
+    window: Option<usize>,
+    /// The number of frames before `frames`. Indexes count them too.
+    dropped: u32,
     /// Indexed by receiving end.
     ends: Vec<EndState>,
     /// Index of the frame that each process handled last.
@@ -63,8 +68,20 @@ impl FrameCapture {
         FrameCapture { contents: bytes.then(Vec::new), ..FrameCapture::default() }
     }
 
+    pub(super) fn of_latest(count: usize) -> FrameCapture {
+        FrameCapture { window: Some(count), ..FrameCapture::default() }
+    }
+
+    /// Converts the index that an event has for a frame to one into [`FrameCapture::into_frames`], if that has the frame.
+    pub fn kept_index(&self, index: u32) -> Option<u32> {
+        index.checked_sub(self.dropped)
+    }
+
     /// Returns the frames, and their bytes if those were captured.
-    pub fn into_frames(self) -> (Vec<CapturedFrame>, Vec<Rope>) {
+    pub fn into_frames(mut self) -> (Vec<CapturedFrame>, Vec<Rope>) {
+        for frame in &mut self.frames {
+            frame.cause = frame.cause.and_then(|index| index.checked_sub(self.dropped));
+        }
         (self.frames, self.contents.unwrap_or_default())
     }
 
@@ -96,7 +113,6 @@ impl FrameCapture {
             self.end_state(end.peer()).pending_requests.push_back((number(8), api));
             api
         };
-        let index = self.frames.len() as u32;
         let (bytes, cause, connection) = (frame.len() as u32, self.handled(from), end.connection());
         let captured = CapturedFrame {
             sent: at,
@@ -114,8 +130,8 @@ impl FrameCapture {
             Some(_) if !is_response => self.without_secrets(end.peer(), api, frame),
             _ => frame.clone(),
         };
-        self.push(captured, || content);
-        self.end_state(end).in_flight.push_back(index);
+        let index = self.push(captured, || content);
+        self.end_state(end).in_flight.push_back((index, bytes));
     }
 
     /// Returns a request that `sender` sends, with its passwords overwritten.
@@ -142,36 +158,45 @@ impl FrameCapture {
     #[inline(never)]
     pub(super) fn taken(&mut self, at: SimTime, proc: u32, end: EndRef, from: u32, bytes: usize) {
         let bytes = bytes as u32 + 4;
-        let (frames, state) = (&self.frames, end_state(&mut self.ends, end));
-        let found = state.in_flight.iter().position(|index| frames[*index as usize].bytes == bytes);
-        let index =
-            found.and_then(|found| state.in_flight.drain(..=found).next_back()).unwrap_or_else(|| {
-                let (api, is_response, connection) = (-1, !end.is_acceptor(), end.connection());
-                let (sent, taken, cause, port) = (at, None, None, 0);
-                let captured = CapturedFrame {
-                    sent,
-                    taken,
-                    from,
-                    to: proc,
-                    api,
-                    is_response,
-                    bytes,
-                    cause,
-                    connection,
-                    port,
-                };
-                self.push(captured, Rope::new);
-                self.frames.len() as u32 - 1
-            });
-        self.frames[index as usize].taken = Some(at);
+        let state = self.end_state(end);
+        let found = state.in_flight.iter().position(|(_, size)| *size == bytes);
+        let known =
+            found.and_then(|found| state.in_flight.drain(..=found).next_back()).map(|(index, _)| index);
+        let index = known.unwrap_or_else(|| {
+            let (api, is_response, connection) = (-1, !end.is_acceptor(), end.connection());
+            let (sent, taken, cause, port) = (at, None, None, 0);
+            let captured = CapturedFrame {
+                sent,
+                taken,
+                from,
+                to: proc,
+                api,
+                is_response,
+                bytes,
+                cause,
+                connection,
+                port,
+            };
+            self.push(captured, Rope::new)
+        });
+        if let Some(kept) = self.kept_index(index) {
+            self.frames[kept as usize].taken = Some(at);
+        }
         self.set_handled(proc, Some(index));
     }
 
-    fn push(&mut self, captured: CapturedFrame, bytes: impl FnOnce() -> Rope) {
+    /// Adds a frame, and returns its index.
+    fn push(&mut self, captured: CapturedFrame, bytes: impl FnOnce() -> Rope) -> u32 {
+        if let Some(window) = self.window.filter(|window| self.frames.len() == 2 * window) {
+            self.frames.drain(..window);
+            self.dropped += window as u32;
+        }
+
         self.frames.push(captured);
         if let Some(contents) = &mut self.contents {
             contents.push(bytes());
         }
+        self.dropped + self.frames.len() as u32 - 1
     }
 
     pub(super) fn set_handled(&mut self, proc: u32, frame: Option<u32>) {

@@ -19,7 +19,7 @@ use crate::ProcId;
 use crate::SimTime;
 use crate::digest::ItemKind;
 use crate::event::{SimEvent, SimEventKind};
-use crate::intercept::{Census, ConnKey, Control, Input, Interceptor, Output, Signal};
+use crate::intercept::{Api, Census, ConnKey, Control, Input, Interceptor, Output, RuleId, Signal};
 use crate::net::EndRef;
 use crate::queue::Kind;
 
@@ -74,6 +74,11 @@ impl World {
 
     pub(super) fn interceptor(&self) -> Option<&Interceptor> {
         self.interception.as_ref().map(|state| &state.machine)
+    }
+
+    /// Returns the rule, the sender and the kind of the requests between nodes that are held, or will be when they are sent.
+    pub fn held_requests(&self) -> Vec<(RuleId, ProcId, Api)> {
+        self.interceptor().map_or_else(Vec::new, Interceptor::held_requests)
     }
 
     /// Enables intercepts, and records the calls of clients from now on.

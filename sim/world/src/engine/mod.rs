@@ -340,6 +340,11 @@ impl World {
         self.hosts[host as usize].disk.tail(&self.chunks, path, len)
     }
 
+    /// Returns `N` bytes of a file from a position on, if it has them.
+    pub fn peek_file<const N: usize>(&self, host: u32, path: &str, from: u64) -> Option<[u8; N]> {
+        self.hosts[host as usize].disk.peek(&self.chunks, path, from)
+    }
+
     pub fn has_clock_fault(&self, host: u32) -> bool {
         self.hosts[host as usize].clock.is_wrong()
     }
@@ -411,6 +416,11 @@ impl World {
     /// set.
     pub fn start_capture(&mut self, bytes: bool) {
         self.capture.get_or_insert_with(|| Box::new(FrameCapture::new(bytes)));
+    }
+
+    /// Starts a capture that keeps only the latest frames: at least `count`, and at most twice as many.
+    pub fn capture_latest(&mut self, count: usize) {
+        self.capture = Some(Box::new(FrameCapture::of_latest(count)));
     }
 
     /// Takes the captured frames.

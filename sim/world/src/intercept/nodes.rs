@@ -2,7 +2,7 @@
 
 use wire::{ApiKey, Uuid};
 
-use super::rule::{Api, RuleId};
+use super::rule::{Action, Api, RuleId};
 use super::{Context, Interceptor, Output};
 use crate::ProcId;
 
@@ -79,6 +79,22 @@ impl Interceptor {
     pub(crate) fn topics_between_nodes(&self) -> impl Iterator<Item = &String> {
         let filters = self.shared.rules.active().map(|rule| &rule.filter);
         filters.filter(|it| it.is_between_nodes).filter_map(|it| it.topic.as_ref())
+    }
+
+    pub(crate) fn held_requests(&self) -> Vec<(RuleId, ProcId, Api)> {
+        let mut held = Vec::new();
+        let between_nodes = self.shared.rules.all().filter(|rule| rule.filter.is_between_nodes);
+        for rule in between_nodes.filter(|rule| matches!(rule.action, Action::Hold(_))) {
+            let hit = self.shared.obstructions.iter().filter(|it| it.rule == rule.id);
+            held.extend(hit.map(|it| (rule.id, it.sender, it.api)));
+            for sender in rule.filter.clients.iter().flatten().filter(|_| rule.times != Some(0)) {
+                held.extend(rule.filter.apis.iter().map(|api| (rule.id, *sender, *api)));
+            }
+        }
+
+        held.sort_unstable();
+        held.dedup();
+        held
     }
 
     pub(crate) fn learn_topic(&mut self, id: Uuid, name: String) {

@@ -103,6 +103,7 @@ impl Accumulator {
         let capacity =
             (slot.last_size + slot.last_size / 2).max(MIN_BATCH_CAPACITY).clamp(record_size, limit);
         let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 8);
+        batch.mode = self.mode;
         let appended = batch.try_append(codec, ratio, record).expect("an empty batch accepts any record");
         self.wakes_sender = true;
         self.next_id += 1;

@@ -23,12 +23,12 @@ use wire::timer::TimerSetting;
 use wire::{Codecs, Rope};
 
 use super::BatchWait;
-use super::batch::{Codec, CompressionRatio, ProducerBatch, Queue};
+use super::batch::{Codec, CompressionRatio, ProducerBatch, Queue, SendMode};
 use super::partitioner::Sticky;
 use super::sequences::{ProducerIdAndEpoch, Sequences};
 use crate::Rng;
 use crate::backoff::Backoff;
-use crate::config::ProducerConfig;
+use crate::config::{Acks, ProducerConfig};
 use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::{Metadata, TopicIndex};
 use crate::mutant::{Mutant, Mutants};
@@ -90,6 +90,7 @@ pub(super) struct Drained {
     pub id: u64,
     /// Counted from 1.
     pub attempt: u32,
+    pub acks: Acks,
     pub messages: Arc<[SubmittedMessage]>,
     pub records: Rope,
 }
@@ -108,8 +109,10 @@ pub(super) struct Accumulator {
     availability_timeout: Nanos,
     /// True if only one request may be in flight, so that a partition's batches cannot be reordered.
     keeps_order: bool,
-    /// True if batches get sequence numbers, under `identity` once it is known.
-    idempotent: bool,
+    /// The mode of new batches.
+    mode: SendMode,
+    /// True once the mode has changed, so that a slot can have batches with and without sequence numbers.
+    has_mixed_modes: bool,
     identity: Option<ProducerIdAndEpoch>,
     /// If partitions are added to transactions explicitly: those added so far. Nothing is sent to others.
     added_to_transaction: Option<SortedSet<SlotIndex>>,
@@ -151,7 +154,8 @@ impl Accumulator {
             round_robin: config.round_robin,
             availability_timeout: config.availability_timeout,
             keeps_order: config.max_in_flight == 1,
-            idempotent: config.idempotence,
+            mode: SendMode { acks: config.acks, is_idempotent: config.idempotence },
+            has_mixed_modes: false,
             identity: None,
             added_to_transaction: None,
             unresolved: SortedSet::new(),
@@ -196,6 +200,28 @@ impl Accumulator {
     /// Returns the messages of each batch that waits to be sent.
     pub fn queued_batches(&self) -> impl Iterator<Item = (&TopicPartition, Arc<[SubmittedMessage]>)> {
         self.slots.iter().flat_map(|slot| slot.queue.iter().map(|batch| (&slot.partition, batch.messages())))
+    }
+
+    /// Returns each batch without an outcome. Of a partition's batches, those in flight come first.
+    pub fn pending_batches(&self) -> impl Iterator<Item = (&TopicPartition, &ProducerBatch)> {
+        self.slots.iter().flat_map(|slot| {
+            slot.in_flight.iter().chain(&slot.queue).map(|batch| (&slot.partition, &**batch))
+        })
+    }
+
+    pub fn acks_for(&self, partition: &TopicPartition) -> Acks {
+        let first = || self.pending_batches().find(|(of, _)| *of == partition);
+        self.has_mixed_modes.then(first).flatten().map_or(self.mode.acks, |(_, batch)| batch.mode.acks)
+    }
+
+    /// Sets the mode of the records that are appended from now on.
+    pub fn set_mode(&mut self, mode: SendMode) {
+        self.mode = mode;
+        self.has_mixed_modes = true;
+        for batch in self.slots.iter_mut().filter_map(|slot| slot.queue.back_mut()) {
+            batch.seal();
+        }
+        self.reschedule_all();
     }
 
     pub fn first_queued_messages(&self) -> impl Iterator<Item = (i32, u64)> {
@@ -394,13 +420,17 @@ impl Accumulator {
             let before = order.partition_point(|index| *index < from);
             order.rotate_left(before);
         }
-        let mut drained = Vec::with_capacity(order.len());
+        let mut drained: Vec<Drained> = Vec::with_capacity(order.len());
         let mut size = 0;
         for &index in &order {
             let ratio = self.ratio(self.slot(index).topic);
             let slot = self.slot(index);
             let Some(first) = slot.queue.front().filter(|_| !slot.muted) else { continue };
             if slot.backoff_end(first) > now || self.is_held_back(index, first) {
+                continue;
+            }
+            // A request has one value of `acks`.
+            if self.has_mixed_modes && drained.first().is_some_and(|part| part.acks != first.mode.acks) {
                 continue;
             }
             if size + first.size(self.codec, ratio) > self.max_request_size && !drained.is_empty() {
@@ -412,7 +442,8 @@ impl Accumulator {
             let mut batch = slot.queue.pop_front().expect("the slot's first batch was checked above");
             let is_first_attempt = batch.attempts == 0;
             let renumbers_retries = self.mutants.has(Mutant::NewSequenceOnRetry);
-            if let Some(identity) = self.identity.filter(|_| !batch.has_sequence() || renumbers_retries) {
+            let needs_sequence = batch.mode.is_idempotent && (!batch.has_sequence() || renumbers_retries);
+            if let Some(identity) = self.identity.filter(|_| needs_sequence) {
                 slot.assign_sequence(&mut batch, identity);
             }
             let records = batch.close(self.codec, codecs)?;
@@ -428,6 +459,7 @@ impl Accumulator {
                 partition: slot.partition.partition,
                 id: batch.id,
                 attempt: batch.attempts + 1,
+                acks: batch.mode.acks,
                 messages: batch.messages(),
                 records,
             });
@@ -487,7 +519,7 @@ impl Accumulator {
         batch.retry_at = now + self.retry_backoff.after(batch.attempts, rng);
         batch.attempts = batch.attempts.saturating_add(1);
         batch.last_attempt = now;
-        self.slots[index.0 as usize].insert_in_order(batch);
+        self.slots[index.0 as usize].insert_in_order(batch, self.has_mixed_modes);
         self.assign_to_leader(index, metadata);
     }
 
@@ -512,7 +544,7 @@ impl Accumulator {
             // The parts keep the original's creation time, so they expire before newer batches.
             let position = self.expiry.partition_point(|&(created, _, _)| created <= part.created);
             self.expiry.insert(position, (part.created, index, part.id));
-            self.slots[index.0 as usize].insert_in_order(part);
+            self.slots[index.0 as usize].insert_in_order(part, self.has_mixed_modes);
         }
         self.deallocate(&batch);
         self.assign_to_leader(index, metadata);

@@ -18,7 +18,7 @@ const RETAINED_BATCHES: u64 = 5;
 impl Accumulator {
     /// Returns true if sequence numbers or the transaction require a slot's first batch to wait.
     pub(super) fn is_held_back(&self, index: SlotIndex, first: &ProducerBatch) -> bool {
-        if !self.idempotent {
+        if !first.mode.is_idempotent {
             return false;
         }
         if self.added_to_transaction.as_ref().is_some_and(|added| !added.contains(&index)) {
@@ -26,6 +26,9 @@ impl Accumulator {
         }
         let slot = self.slot(index);
         let Some(identity) = self.identity else { return true };
+        if self.has_mixed_modes && slot.in_flight.iter().any(|batch| !batch.has_sequence()) {
+            return true;
+        }
         let sequences = &slot.sequences;
         if first.has_sequence() {
             // A retry is sent only when no earlier batch is in flight.
@@ -77,10 +80,9 @@ impl Accumulator {
 
     /// Returns true if no incomplete batch of the partition was numbered before this one.
     pub fn is_oldest(&self, index: SlotIndex, batch: &ProducerBatch) -> bool {
-        let Slot { in_flight, queue, sequences, .. } = self.slot(index);
-        let age = sequences.age(batch);
-        let numbered = queue.iter().take_while(|other| other.has_sequence());
-        !in_flight.iter().chain(numbered).any(|other| sequences.age(other) > age)
+        let slot = self.slot(index);
+        let age = slot.sequences.age(batch);
+        !slot.numbered().any(|other| slot.sequences.age(other) > age)
     }
 
     /// Records that the leader refused a batch as out of order. Returns true if a later batch was acknowledged.
@@ -126,8 +128,8 @@ impl Accumulator {
     pub fn renumber(&mut self, index: SlotIndex, identity: ProducerIdAndEpoch) {
         let slot = &mut self.slots[index.0 as usize];
         let Slot { in_flight, queue, sequences, .. } = slot;
-        let numbered = queue.iter_mut().filter(|batch| batch.has_sequence());
-        let mut batches: Vec<_> = in_flight.iter_mut().chain(numbered).collect();
+        let mut batches: Vec<_> =
+            in_flight.iter_mut().chain(queue.iter_mut()).filter(|batch| batch.has_sequence()).collect();
         batches.sort_by_key(|batch| core::cmp::Reverse(sequences.age(batch)));
         sequences.restart(identity);
         for batch in batches {
@@ -151,9 +153,15 @@ impl Slot {
         self.sequences.assign(batch);
     }
 
-    /// Returns true if any sent batch has no outcome yet.
+    /// Returns the batches that have sequence numbers, and no outcome yet.
+    fn numbered(&self) -> impl Iterator<Item = &ProducerBatch> {
+        // No batch is numbered while one before it still waits for its numbers.
+        let queued = self.queue.iter().take_while(|batch| batch.has_sequence() || !batch.mode.is_idempotent);
+        self.in_flight.iter().chain(queued).map(|batch| &**batch).filter(|batch| batch.has_sequence())
+    }
+
     fn has_numbered(&self) -> bool {
-        !self.in_flight.is_empty() || self.queue.front().is_some_and(|batch| batch.has_sequence())
+        self.numbered().next().is_some()
     }
 
     /// Returns the queue index of the first batch that has never been sent.
@@ -162,9 +170,13 @@ impl Slot {
     }
 
     /// Inserts a batch ahead of unsent batches and behind those that were sent before it.
-    pub(super) fn insert_in_order(&mut self, batch: Box<ProducerBatch>) {
+    pub(super) fn insert_in_order(&mut self, batch: Box<ProducerBatch>, has_mixed_modes: bool) {
         let sequences = &self.sequences;
+        let number = |of: &ProducerBatch| of.first_message().map(|message| message.number);
         let earlier = |other: &ProducerBatch| {
+            if has_mixed_modes {
+                return number(other) < number(&batch);
+            }
             batch.has_sequence() && other.has_sequence() && sequences.age(other) > sequences.age(&batch)
         };
         let position = self.queue.iter().take_while(|other| earlier(other)).count();

@@ -46,7 +46,7 @@ impl Checkers {
         if !self.resends.was_retried(message) {
             return None;
         }
-        let producer = &self.settings.producers[message.client as usize];
+        let producer = self.producer_of(message)?;
         let retried = format!("{} retried message {}", producer.name, message.number);
         if !producer.idempotent {
             return Some(ExemptionKind::NotIdempotent.because(format!("{retried} without idempotence.")));

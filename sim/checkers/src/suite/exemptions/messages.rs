@@ -1,5 +1,7 @@
 //! Exemptions for what producers and consumers saw: reused offsets, wrong order, positions that jump.
 
+use std::borrow::Cow;
+
 use client::ResetReason;
 use world::SimTime;
 
@@ -10,15 +12,21 @@ use crate::evidence::drops::Dropped;
 use crate::evidence::resends::Reset;
 use crate::evidence::settings::Producer;
 use crate::history::Message;
+use crate::suite::Checkers;
+
+impl Checkers {
+    /// Returns the settings with which a message was sent.
+    pub(super) fn producer_of(&self, message: Message) -> Option<Cow<'_, Producer>> {
+        let declared = self.settings.producers.get(message.client as usize)?;
+        let acks = self.history.named.get(&message).and_then(|named| named.acks);
+        Some(acks.map_or(Cow::Borrowed(declared), |acks| Cow::Owned(declared.with_acks(acks))))
+    }
+}
 
 impl<'a> PartitionView<'a> {
     /// Returns the settings of a message's producer, unless a transaction copied the message into this topic.
-    pub(super) fn producer(self, message: Message) -> Option<&'a Producer> {
-        self.checkers
-            .settings
-            .producers
-            .get(message.client as usize)
-            .filter(|producer| producer.topic == self.topic)
+    pub(super) fn producer(self, message: Message) -> Option<Cow<'a, Producer>> {
+        self.checkers.producer_of(message).filter(|producer| producer.topic == self.topic)
     }
 
     pub(super) fn unreadable(self) -> Exemption {
@@ -36,8 +44,9 @@ impl<'a> PartitionView<'a> {
         // The older message has the higher offset: either it was dropped there, or it was appended after the newer one.
         let (older, offset) = records[0].min(records[1]);
         let overtaken = || {
-            let producer =
-                self.producer(older).filter(|producer| !producer.idempotent && producer.pipelined)?;
+            // Sequence numbers keep two messages in order only if both have them.
+            let mut senders = records.iter().filter_map(|(message, _)| self.producer(*message));
+            let producer = senders.find(|producer| !producer.idempotent && producer.pipelined)?;
             let resends = &self.checkers.resends;
             (resends.was_retried(older) || resends.was_split(older)).then(|| {
                 ExemptionKind::NotIdempotent.because(format!(

@@ -46,12 +46,7 @@ impl Film {
     /// Returns the `acks` of each command that produces, by the name of its process.
     pub(in crate::film) fn command_acks(&self) -> BTreeMap<String, String> {
         let entry = |(proc, producer): (&u32, &CommandProducer)| {
-            let acks = match producer.acks {
-                Acks::None => "0",
-                Acks::Leader => "1",
-                Acks::All => "all",
-            };
-            (self.processes[*proc as usize].to_string(), acks.to_owned())
+            (self.processes[*proc as usize].to_string(), producer.acks.name().to_owned())
         };
         self.details.command_producers.iter().map(entry).collect()
     }

@@ -125,6 +125,10 @@ impl FilmBuilder {
                 Event::LogOpened { partition, log_end_offset, .. } => {
                     self.confirm_surviving_log(proc, partition, *log_end_offset)
                 }
+                // With `flush.messages`, a message must be seen on disk before it is seen to be acknowledged.
+                Event::HighWatermarkAdvanced { .. } if self.film.follows_disks() => {
+                    self.film.record_flushed(world)
+                }
                 Event::LogDirOffline { .. } => self.record_offline(world, at, proc),
                 _ => {}
             },

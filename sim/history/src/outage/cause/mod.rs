@@ -16,6 +16,7 @@ mod commands;
 mod connection;
 mod consumer;
 mod coordinator;
+mod countdowns;
 mod failure;
 mod first_position;
 mod group;
@@ -25,6 +26,7 @@ mod network;
 mod node;
 mod pace;
 mod partition;
+mod present;
 mod producer;
 mod quorum;
 mod resources;
@@ -50,6 +52,10 @@ pub(super) use crate::run::Chain;
 use crate::run::{ErrorSeen, Fault, ProcessHistory, RECENT, RunHistory, StepId, before, covers_most};
 pub use awaited::Awaited;
 pub(super) use consumer::{Backlog, LostPosition, Unread};
+pub(crate) use countdowns::Countdown;
+pub use countdowns::TimerKind;
+pub(crate) use present::PresentWait;
+pub use present::WaitKind;
 
 /// A read-only view of one cluster and its clients.
 pub(super) struct Diagnosis<'a> {

@@ -33,8 +33,13 @@ impl Diagnosis<'_> {
         (links.blocked(a, b) || links.blocked(b, a)).then(|| {
             let how = if links.cut(a, b) || links.cut(b, a) { "cut" } else { "jammed" };
             let text = format!("the network between {} and {} is {how}", self.name(from), self.name(to));
+            let ends = [from, to].map(|proc| self.name(proc).to_owned());
             let (from, to) = if links.blocked(a, b) { (from, to) } else { (to, from) };
-            Chain::new(CauseKind::Cut, text).because_of(self.link_step(from, to, LinkFaultKind::Cut))
+            Chain::new(CauseKind::Cut, text).naming(ends).because_of(self.link_step(
+                from,
+                to,
+                LinkFaultKind::Cut,
+            ))
         })
     }
 

@@ -13,7 +13,7 @@ use super::{Chain, Diagnosis, RECENT};
 use crate::run::NodeTraffic;
 
 /// A follower that was caught up within this time is not the reason for an outage.
-const USUAL_LAG: Nanos = Nanos::from_millis(600);
+pub(super) const USUAL_LAG: Nanos = Nanos::from_millis(600);
 /// The time after a fault in which the cluster's timeouts can still be its consequence.
 const AFTERMATH: Nanos = Nanos::from_secs(45);
 /// The size of a batch with one empty record. Any record satisfies a fetch that waits for no more bytes than this.
@@ -103,7 +103,11 @@ impl<'a> Diagnosis<'a> {
         let is_deposed =
             self.leader_of(at) != Some(broker) && self.replica(broker, at)?.role == ReplicaRole::Leader;
         let text = format!("{} still takes itself for the {role}", self.name(broker));
-        is_deposed.then(|| Chain::new(CauseKind::StaleLeader, text).because_of(self.stale_metadata(broker)))
+        is_deposed.then(|| {
+            Chain::new(CauseKind::StaleLeader, text)
+                .naming([self.name(broker).to_owned()])
+                .because_of(self.stale_metadata(broker))
+        })
     }
 
     /// Explains a leader that is out of service and still leads.
@@ -145,7 +149,10 @@ impl<'a> Diagnosis<'a> {
             _ => "replication_factor",
         };
         let text = format!("{} has its only replica on {broker}", self.partition_name(at));
-        Chain::new(CauseKind::OnlyReplica, text).about(&at.topic).setting(Setting::new(setting, 1))
+        Chain::new(CauseKind::OnlyReplica, text)
+            .about(&at.topic)
+            .naming([broker.to_owned()])
+            .setting(Setting::new(setting, 1))
     }
 
     fn leaderless(&self, at: &TopicPartition, state: &PartitionState) -> Chain {
@@ -193,7 +200,8 @@ impl<'a> Diagnosis<'a> {
                     procs().filter_map(|proc| Some(self.interruption(proc, self.past(proc).end()?))),
                 )
             });
-        chain.because_of(reason)
+        let awaited = if state.replicas.len() == 1 { ids } else { candidates };
+        chain.naming(awaited.iter().map(|id| self.node_name(*id))).because_of(reason)
     }
 
     /// Explains a partition whose leader does not serve it, or does not commit its records.
@@ -239,8 +247,8 @@ impl<'a> Diagnosis<'a> {
         let (partition, size, all) =
             (self.partition_name(at), replica.isr.len(), replica.followers.len() + 1);
         let text = format!("{partition} has only {size} of {all} replicas in sync");
-        let (chain, setting) =
-            (Chain::new(CauseKind::BelowMinIsr, text), self.topic_setting(&at.topic, "min.insync.replicas"));
+        let chain = Chain::new(CauseKind::BelowMinIsr, text).shortfall(size, replica.effective_min_isr);
+        let setting = self.topic_setting(&at.topic, "min.insync.replicas");
         Some(chain.about(&at.topic).setting(setting).because_of(Chain::together(reasons)))
     }
 

@@ -92,7 +92,7 @@ impl Diagnosis<'_> {
         if self.partition_state(at).is_none() {
             return self.isolated(&client).or_else(|| self.unavailable(at));
         }
-        let is_acks_all = producer.config().acks == Acks::All;
+        let is_acks_all = producer.acks_for(at) == Acks::All;
         let of_partition = if is_acks_all { self.not_committing(at) } else { self.unavailable(at) };
         // No election helps a producer that cannot learn of the only broker that could win it.
         let is_unknown = |id: &i32| producer.metadata().broker(*id).is_none() && self.could_lead(*id);

@@ -76,7 +76,11 @@ impl Diagnosis<'_> {
             1 => "there is no active controller".to_owned(),
             all => format!("the controller quorum needs {majority} of its {all} voters, and has {present}"),
         };
-        Some(Chain::new(CauseKind::NoQuorum, text).because_of(Chain::together(missing)))
+        Some(
+            Chain::new(CauseKind::NoQuorum, text)
+                .shortfall(present, majority)
+                .because_of(Chain::together(missing)),
+        )
     }
 
     /// Explains a quorum that has a majority but no leader.

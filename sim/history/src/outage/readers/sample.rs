@@ -10,7 +10,7 @@ use super::clients::follow_owner;
 use super::cursor::ReadCursor;
 use super::reader::Reader;
 use crate::outage::MIN_OUTAGE;
-use crate::outage::cause::{Backlog, Chain, Diagnosis, Unread};
+use crate::outage::cause::{Backlog, Chain, Diagnosis, PresentWait, Unread, WaitKind};
 use crate::outage::interval::{Log, Pace};
 use crate::outage::view::Sources;
 
@@ -66,6 +66,20 @@ impl Readers {
         if !self.readers.is_empty() && may_be_late_soon(self.oldest_wait, now) {
             self.sample_waits(sources, pace, log);
         }
+    }
+
+    /// Returns a wait for each reader and partition with an unread message, if something holds that message up.
+    pub fn present_waits(&self, diagnosis: &Diagnosis<'_>) -> Vec<PresentWait> {
+        let waits =
+            self.logs.cursors().filter(|cursor| cursor.waiting_since().is_some()).filter_map(|cursor| {
+                let reader = &self.readers[cursor.reader];
+                let is_present =
+                    reader.cluster == diagnosis.scenario.cluster.id && diagnosis.now < reader.until;
+                let chain = is_present.then(|| reader.cause_of_wait(diagnosis, cursor, None))?;
+                let member = &reader.members[cursor.owner.or(cursor.last_owner).unwrap_or(0)];
+                Some(PresentWait::new(WaitKind::Consumer, Some(member.proc), Some(&cursor.partition), chain))
+            });
+        waits.filter(|wait| !wait.chain.is_unknown()).collect()
     }
 
     fn sample_waits(&mut self, sources: Sources<'_>, pace: Pace, log: &mut Log) {

@@ -28,7 +28,7 @@ pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
 pub use reports::VerbKind;
 pub use roll::{Roll, RollUntil};
-pub use send::{NamedMessage, SendStep};
+pub use send::{Acks, NamedMessage, SendStep};
 
 use super::names::Names;
 use crate::diagnostic::Diagnostic;

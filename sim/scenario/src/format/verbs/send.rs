@@ -1,5 +1,6 @@
 //! Syntax of the verb `send`, which sends messages with names.
 
+pub use client::config::Acks;
 pub use client::event::NamedMessage;
 
 use super::{VerbInput, VerbSpec};
@@ -23,18 +24,30 @@ pub(super) static SEND: VerbSpec = VerbSpec {
         "Sends one message for each name, such as `\"A\"`. The name is also the message's value. Reports \
          and HTML pages use this name for the message. The step does not wait for acknowledgements.",
     ),
-    extra_keys: &["from", "key"],
+    extra_keys: &["from", "key", "partition", "acks"],
     parse: |verb, names| Ok(Verb::Send(send(verb, names)?)),
 };
 
 /// Keys that can accompany `send`.
-pub(super) const EXTRA_KEYS: [Field; 2] = [
+pub(super) const EXTRA_KEYS: [Field; 4] = [
     opt(
         "from",
         Schema::Text,
         "send: The producer, which must have `\"count\": 0`. Default: the first such producer.",
     ),
     opt("key", Schema::Text, "send: The key of the messages. Default: no key."),
+    opt(
+        "partition",
+        Schema::Int(0, i32::MAX as i64),
+        "send: The number of the partition. Default: the producer chooses it.",
+    ),
+    opt(
+        "acks",
+        Schema::Either(&[Schema::Words(&["0", "1", "all", "-1"]), Schema::Int(-1, 1)], "0, 1 or \"all\""),
+        "send: The producer's `acks` for these and all later messages. With `\"send\": []`, the step only changes \
+         `acks`. The producer keeps its connections and its metadata, and waiting messages keep their `acks`. \
+         Idempotence is off unless `acks` is `all`. A real producer needs a restart to change `acks`.",
+    ),
 ];
 
 /// Messages that one producer sends at once.
@@ -42,7 +55,10 @@ pub(super) const EXTRA_KEYS: [Field; 2] = [
 pub struct SendStep {
     /// The name of the producer's process.
     pub from: String,
+    /// Their `acks` are `None`, because those depend on earlier steps.
     pub messages: Vec<NamedMessage>,
+    /// The producer's `acks` from this step on.
+    pub acks: Option<Acks>,
 }
 
 /// A process of a producer, as a candidate for `from`.
@@ -83,13 +99,22 @@ impl Sender {
 
 fn send(verb: &VerbInput<'_>, names: &Names<'_>) -> Result<SendStep, Diagnostic> {
     let key = verb.step.optional("key", short_text)?;
-    let message = |name| Ok(NamedMessage { name: short_text(name)?.into(), key: key.map(Into::into) });
+    let partition = verb.step.optional("partition", read::integer::<i32>)?;
+    let acks = verb.step.optional("acks", acks)?;
+
+    let message = |name| Ok(NamedMessage { partition, ..NamedMessage::new(short_text(name)?, key) });
     let messages = verb.value.one_or_many().iter().map(message).collect::<Result<Vec<_>, Diagnostic>>()?;
-    if messages.is_empty() {
+    let only_sets_acks = acks.is_some() && key.is_none() && partition.is_none();
+    if messages.is_empty() && !only_sets_acks {
         return Err(verb.value.error("found an empty list, expected at least one name"));
     }
 
-    Ok(SendStep { from: sender(verb, &names.senders)?, messages })
+    Ok(SendStep { from: sender(verb, &names.senders)?, messages, acks })
+}
+
+fn acks(tree: &Tree) -> Result<Acks, Diagnostic> {
+    Acks::from_name(&read::scalar_to_string(tree))
+        .ok_or_else(|| tree.error(format!("found {}, expected 0, 1 or \"all\"", tree.describe())))
 }
 
 fn sender(verb: &VerbInput<'_>, senders: &[Sender]) -> Result<String, Diagnostic> {
