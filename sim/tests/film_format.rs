@@ -1,7 +1,7 @@
 //! Checks the page's hand-written types of a film against real films, and that these can be read back.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use history::film::document::FilmMetadata;
 use regex::Regex;
@@ -17,9 +17,40 @@ const LABS: [&str; 5] = [
     "../single-faults/data-centre-cut",
 ];
 
-fn film_of(lab: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
-    let sheet = scenario::load(&path).unwrap();
+/// The film of this lesson has every key of `mechanism.ts`.
+const LESSON: &str = r#"{
+  "cluster": { "brokers": 3, "controllers": 1 },
+  "topics": [{ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": 3 } }],
+  "clients": {
+    "shop": { "producer": { "topic": "orders", "count": 0 } },
+    "billing": { "consumer": { "topics": ["orders"], "group": "billing" } }
+  },
+  "steps": [
+    { "send": "A", "acks": 1 },
+    { "wait": "5s" },
+    { "intercept": { "api": "Fetch", "from": "broker-2", "do": "hold" }, "as": "late" },
+    { "wait": "1s" },
+    { "release": "late" },
+    { "cut": { "between": [["broker-3"], "rest"] } },
+    { "send": "B", "acks": "all" },
+    { "wait": "1s" },
+    { "show": "B waits for broker-3." },
+    { "wait": "12s" },
+    { "show": "Too few replicas are in sync." },
+    { "heal": "all" }
+  ]
+}"#;
+
+fn text_of(lab: &str) -> String {
+    std::fs::read_to_string(path_of(lab)).unwrap()
+}
+
+fn path_of(lab: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"))
+}
+
+fn film_of(lab: &str, text: String) -> Value {
+    let sheet = scenario::parse(&path_of(lab), text).unwrap();
     // A change by name adds a key to the film. This one sets the default, so the lab keeps its course.
     let set = Vec::from_iter((lab == "stop-broker-1").then(|| "num.partitions=1".to_owned()));
     let scenario = sheet.with_overrides(None, &set).unwrap();
@@ -68,9 +99,22 @@ fn collect_keys(value: &Value, keys: &mut BTreeSet<(String, &'static str)>) {
 fn films_have_every_key_that_the_page_declares() {
     let mut keys = BTreeSet::new();
     for lab in LABS {
-        collect_keys(&film_of(lab), &mut keys);
+        collect_keys(&film_of(lab, text_of(lab)), &mut keys);
     }
-    let types = include_str!("../../page/src/film/format.ts");
+    assert_declared_keys(include_str!("../../page/src/film/format.ts"), 100, &keys);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_lesson_has_the_timers_and_waits_that_the_page_declares() {
+    let mut keys = BTreeSet::new();
+    collect_keys(&film_of("lesson", LESSON.to_owned()), &mut keys);
+    let types = include_str!("../../page/src/film/mechanism.ts").replace(": TimerKind", ": string");
+    assert_declared_keys(&types, 30, &keys);
+}
+
+/// Asserts that TypeScript's `types` declare more than `min_count` keys, and that all of them are among `keys`.
+fn assert_declared_keys(types: &str, min_count: usize, keys: &BTreeSet<(String, &'static str)>) {
     let property = Regex::new(r#"readonly (\w+)\??: (boolean|number|string|")?( \| null)?"#).unwrap();
     let column = Regex::new(r#""(\w+)"(?: \| "\w+")*, Column>"#).unwrap();
     let mut declared: Vec<(&str, &str, bool)> = Vec::new();
@@ -83,7 +127,7 @@ fn films_have_every_key_that_the_page_declares() {
     for found in column.find_iter(types) {
         declared.extend(found.as_str().split('"').skip(1).step_by(2).map(|name| (name, "object", false)));
     }
-    assert!(declared.len() > 100, "only {} keys were found in format.ts", declared.len());
+    assert!(declared.len() > min_count, "only {} keys were found", declared.len());
     let has = |name: &str, kind: &str| keys.iter().any(|(key, found)| key == name && *found == kind);
     declared.retain(|(name, kind, nullable)| !(has(name, kind) || *nullable && has(name, "null")));
     assert!(declared.is_empty(), "no film has these keys with these types: {declared:?}");

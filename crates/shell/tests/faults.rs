@@ -362,11 +362,16 @@ fn a_client_moves_to_another_cluster() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn faults_can_be_typed_as_the_page_writes_them() {
-    use shell::Act::{Cut, Heal, Isolate, Kill, Pause, PowerOff, Resume, Start, Stop};
+    use shell::Act::{
+        Cut, CutResponses, Heal, HealLink, Hold, Isolate, Kill, Pause, PowerOff, Release, Resume, Slow,
+        Start, Stop, Wipe,
+    };
     let (mut typed, mut clicked) = (Shell::new(None, 7), Shell::new(None, 7));
-    for act in
-        [Kill, Start, Pause, Resume, Isolate, Heal, Cut("broker-2".into()), Heal, PowerOff, Start, Stop]
-    {
+    let of_links =
+        [Isolate, Heal, Cut("broker-2".into()), Heal, Slow, HealLink("broker-2".into()), CutResponses, Heal];
+    let of_requests = [Hold("BrokerHeartbeat".into()), Release("BrokerHeartbeat".into())];
+    let of_processes = [Kill, Start, Pause, Resume, PowerOff, Wipe, Start, Stop];
+    for act in of_links.into_iter().chain(of_requests).chain(of_processes) {
         let printed = typed.line(&act.describe("broker-1")).text;
         assert_eq!(typed.status(), 0, "{act:?}: {printed}");
         clicked.act(&act, "broker-1", 0).unwrap();
@@ -387,7 +392,7 @@ fn other_lines_of_a_timeline_name_what_works() {
             ("start broker-1", "changes nothing"),
             ("cut broker-1 | rest", "off from all others"),
             ("heal all cuts", "heal broker-1"),
-            ("wipe broker-1", "add a step \"wipe\""),
+            ("restore broker-1", "add a step \"restore\""),
             ("change the clock of broker-1", "add a step \"clock\""),
             ("kill -9 broker-2", "fences"),
             ("echo a,b | cut -d, -f2", "b\n"),

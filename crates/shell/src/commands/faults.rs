@@ -98,6 +98,16 @@ fn parse<'a>(words: &[&'a str]) -> Option<Phrase<'a>> {
         | ["isolate", targets @ ..] => (Some(Act::Isolate), targets),
         ["cut", targets @ .., "off", "from", "the", "other", "nodes"] => (Some(Act::CutFromNodes), targets),
         ["cut", targets @ .., "off", "from", other] => (Some(Act::Cut((*other).to_owned())), targets),
+        ["cut", "the", "responses", "to", targets @ ..] => (Some(Act::CutResponses), targets),
+        ["slow", "the", "links", "of", targets @ ..] => (Some(Act::Slow), targets),
+        ["wipe", targets @ ..] => (Some(Act::Wipe), targets),
+        ["hold", "the", api, "requests", "of", targets @ ..] => (Some(Act::Hold((*api).to_owned())), targets),
+        ["release", "the", api, "requests", "of", targets @ ..] => {
+            (Some(Act::Release((*api).to_owned())), targets)
+        }
+        ["heal", "the", "link", "between", targets @ .., "and", other] => {
+            (Some(Act::HealLink((*other).to_owned())), targets)
+        }
         ["cut", targets @ ..] => (None, targets),
         ["heal", targets @ ..] | ["end", "the", "cuts", "of", targets @ ..] => (Some(Act::Heal), targets),
         _ => return None,
@@ -183,6 +193,7 @@ pub fn help(first_word: &str) -> Option<String> {
             return Some(format!("name nodes or clients: {first_word} broker-1"));
         }
         "power" | "power-off" | "power_off" => return Some("name a node: power off broker-1".to_owned()),
+        "wipe" => return Some("name a node: wipe broker-1".to_owned()),
         "restart" => return Some("docker restart broker-1".to_owned()),
         "jam" => "cut",
         "slow" => "link",
