@@ -1,6 +1,7 @@
 //! The built-in scenarios, embedded in the binary.
 
 use include_dir::{Dir, include_dir};
+pub use scenario::chapter::exercises::{exercise_number, scenario_name};
 
 /// The folders of `scenarios`, except `programs`: those scenarios need the files beside them, and its libraries and
 /// binaries must not be embedded.
@@ -20,34 +21,6 @@ static FOLDERS: [(&str, Dir<'_>); 14] = [
     ("single-faults", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/single-faults")),
     ("upgrades", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/upgrades")),
 ];
-
-/// The numbered exercises, each with its scenario. Exercise 12 has none.
-const EXERCISES: [(u32, &str); 13] = [
-    (1, "replicas-are-not-brokers"),
-    (2, "keys-and-order"),
-    (3, "read-from-each-broker"),
-    (4, "kill-broker-1"),
-    (5, "three-brokers-one-host"),
-    (6, "min-isr-equals-replicas"),
-    (7, "loop-while-a-broker-restarts"),
-    (8, "five-members-three-partitions"),
-    (9, "alert-below-800"),
-    (10, "grow-the-cluster"),
-    (11, "what-wakes-you"),
-    (13, "mirror-a-cluster"),
-    (14, "fail-over"),
-];
-
-/// Returns 4 for `exercise-4`.
-pub fn exercise_number(name: &str) -> Option<u32> {
-    name.strip_prefix("exercise-")?.parse().ok()
-}
-
-/// Returns the scenario that a name such as `exercise-4` stands for. Any other name stands for itself.
-pub fn scenario_name(name: &str) -> &str {
-    let number = exercise_number(name);
-    EXERCISES.into_iter().find(|(known, _)| Some(*known) == number).map_or(name, |(_, scenario)| scenario)
-}
 
 /// Looks up a scenario by name (`kill-broker-1` or `exercise-4`). Returns its path in the source tree and its text.
 pub fn find(name: &str) -> Option<(String, &'static str)> {
@@ -97,7 +70,7 @@ mod tests {
 
     #[test]
     fn an_exercise_is_found_by_its_number() {
-        for (number, _) in super::EXERCISES {
+        for (number, _) in scenario::chapter::exercises::EXERCISES {
             let (path, text) = super::find(&format!("exercise-{number}")).unwrap();
             assert!(path.contains("/labs/") || text.contains(&format!("exercise {number}\"")), "{path}");
         }

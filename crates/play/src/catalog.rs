@@ -13,6 +13,9 @@ static BUILT_IN: [(&str, Dir<'_>); 4] = [
     ("challenges", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/challenges")),
 ];
 
+/// The page does not offer them, but its shell can grade them.
+static EXERCISES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/course");
+
 /// The folder of the scenarios that were named on the command line.
 const GIVEN: &str = "given";
 
@@ -68,4 +71,12 @@ impl Catalog {
             None => format!("{name}.json"),
         }
     }
+}
+
+/// Returns the path and the text of a built-in chapter, lab or exercise, for the shell's `grade`.
+pub fn find_task(name: &str) -> Option<(String, &'static str)> {
+    let path = format!("{}.json", scenario::chapter::exercises::scenario_name(name));
+    let mut folders = BUILT_IN.iter().map(|(_, dir)| dir).chain([&EXERCISES]);
+    let text = folders.find_map(|dir| dir.get_file(&path))?.contents_utf8()?;
+    Some((path, text))
 }

@@ -11,6 +11,7 @@ mod error;
 mod input;
 mod run;
 mod session;
+mod tab;
 mod work;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -6,15 +6,16 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use scenario::chapter::Tab;
 use scenario::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use shell::Shell;
-use shell::grade::Exercise;
 
 use crate::error::RequestError;
 use crate::input::{Input, NoEffect};
-use crate::{Platform, Simulator, run};
+use crate::tab::SessionTask;
+use crate::{Platform, Simulator, catalog, run};
 
 /// The name and the title of a session's scenario.
 const NAME: &str = "free-play";
@@ -51,6 +52,10 @@ struct Start {
     seed: Value,
     /// A scenario, after whose steps the session begins. Without one, it begins with an idle cluster.
     text: Option<String>,
+    /// Starts this tab of the chapter in `text`, in place of its steps.
+    tab: Option<Tab>,
+    /// The name of that chapter, under which `grade` finds its task.
+    name: Option<String>,
 }
 
 /// What the response holds.
@@ -66,6 +71,8 @@ enum Wanted {
     Scenario,
     /// `{completions}` for the last word of this line.
     Completions(String),
+    /// The ticks of a session that has started with the tab Check.
+    Mark,
 }
 
 /// What the terminal shows after the inputs of a request.
@@ -89,6 +96,7 @@ struct Session {
     name: String,
     seed: u64,
     shell: Shell,
+    task: Option<SessionTask>,
     inputs: usize,
 }
 
@@ -145,6 +153,10 @@ impl Simulator {
             }
             Wanted::Nothing => Ok("{}".to_owned()),
             Wanted::Scenario => self.scenario_of(&session),
+            Wanted::Mark => match &mut session.task {
+                Some(task) => Ok(task.mark(&session.shell)),
+                None => Err(RequestError::plain("this session has no task to mark".to_owned())),
+            },
             Wanted::Completions(line) => {
                 Ok(json!({ "completions": session.shell.completions(line) }).to_string())
             }
@@ -155,13 +167,25 @@ impl Simulator {
 
     fn start(&self, name: String, start: &Start) -> Result<Session, RequestError> {
         let seed = run::seed(&start.seed)?;
-        let document = start.text.as_deref().map(|text| {
+        let (shell, task) = match (start.tab, start.text.as_deref()) {
+            (Some(tab), Some(text)) => {
+                self.start_tab(start.name.as_deref().unwrap_or(NAME), text, tab, seed)?
+            }
+            (Some(_), None) => {
+                return Err(RequestError::plain("a tab needs the text of its chapter".to_owned()));
+            }
+            (None, text) => (self.start_free_play(text, seed)?, None),
+        };
+        Ok(Session { name, seed, shell: shell.with_tasks(catalog::find_task), task, inputs: 0 })
+    }
+
+    fn start_free_play(&self, text: Option<&str>, seed: u64) -> Result<Shell, RequestError> {
+        let document = text.map(|text| {
             let file = self.parse(NAME, text)?;
             self.runnable(&file, None, &[], seed)?;
             file.document(None, &[]).map_err(|error| RequestError::of_load(error, text))
         });
-        let shell = Shell::filmed(document.transpose()?, seed).map_err(RequestError::plain)?;
-        Ok(Session { name, seed, shell: shell.with_grader(refuse_to_grade), inputs: 0 })
+        Shell::filmed(document.transpose()?, seed).map_err(RequestError::plain)
     }
 
     fn scenario_of(&self, session: &Session) -> Result<String, RequestError> {
@@ -208,10 +232,4 @@ fn keep_end(output: &mut String) {
         let start = (output.len() - MAX_OUTPUT_BYTES..).find(|at| output.is_char_boundary(*at));
         output.replace_range(..start.unwrap_or(0), "  = note: too much output; only its end is shown\n…");
     }
-}
-
-/// The exercises are part of the command line.
-fn refuse_to_grade(exercise: Exercise<'_>, _: &str) -> Result<(String, bool), shell::Failure> {
-    let help = format!("save the session, and run: highwater grade {} FILE", exercise.name);
-    Err(shell::Failure::refused(format!("grade is not supported in the page\n  = help: {help}")))
 }

@@ -144,7 +144,7 @@ fn a_pasted_sheet_shows_its_commands_and_goes_on_after_exit() {
     assert!(output.contains("Created topic t.") && output.contains("$ docker stop broker-2\n"), "{output}");
     assert_eq!(Player::isr_sizes(&player.film), [3, 2]);
     assert!(player.lines("exit").contains("stays open"));
-    assert!(player.lines("grade exercise-4").contains("highwater grade exercise-4 FILE"));
+    assert!(player.lines("grade exercise-4").contains("kill-broker-1: not solved yet"));
     player.assert_repeats();
 }
 

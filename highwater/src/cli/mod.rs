@@ -127,7 +127,7 @@ enum Command {
     Storage(broker::StorageCommand),
     /// Open a shell on a simulated cluster and run the commands of a lab sheet
     Shell(shell::ShellArgs),
-    /// Grade a saved shell session against an exercise
+    /// Mark the files that students have handed in
     Grade(grade::GradeArgs),
     /// List the built-in scenarios, or print one
     #[command(alias = "list")]

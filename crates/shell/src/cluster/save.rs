@@ -8,7 +8,7 @@ use sim::runner::ScenarioRunner;
 use world::Simulation;
 
 use super::expectations;
-use super::lab::Lab;
+use super::lab::{Lab, Setup};
 use super::step::SessionStep;
 
 impl Lab {
@@ -52,6 +52,25 @@ impl Lab {
             &film,
             &FilmMetadata { program, scenario: &scenario, text: &text, set: &[], report: &report },
         ))
+    }
+
+    /// Returns the session's own steps, unless its cluster has started from another setup.
+    pub fn steps_after(&self, setup: &Setup) -> Option<Vec<Value>> {
+        (self.setup.document == setup.document)
+            .then(|| Lab::without_observations(&self.steps_with_expectations()))
+    }
+
+    /// Replaces the expectations that record what the user saw. Their only effect on a run is that of an empty wait,
+    /// which processes the events that are due.
+    pub fn without_observations(steps: &[Value]) -> Vec<Value> {
+        let empty_wait = SessionStep::Wait(0).to_json();
+        let is_observation = |step: &Value| {
+            step.as_object().is_some_and(|keys| keys.len() == 1 && keys.contains_key("expect"))
+        };
+        let mut steps: Vec<Value> =
+            steps.iter().map(|step| if is_observation(step) { &empty_wait } else { step }).cloned().collect();
+        steps.dedup_by(|step, previous| *step == empty_wait && previous["wait"].is_string());
+        steps
     }
 
     /// Returns the recorded steps, interleaved with expectations for what the user has seen.

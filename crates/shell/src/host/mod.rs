@@ -82,7 +82,9 @@ pub struct Host {
     pub saved_files: Vec<(String, String)>,
     /// The sessions that `save` has written, by name.
     pub saved_sessions: SortedMap<String, std::sync::Arc<str>>,
-    pub grader: Option<crate::grade::GradeFn>,
+    pub find_task: Option<crate::grade::FindTask>,
+    /// The chapter whose Check this session is.
+    pub chapter: Option<std::sync::Arc<scenario::ScenarioFile>>,
     /// Path of a file for the front end to open in an editor.
     pub edit_request: Option<String>,
     /// The properties file that was last copied or edited; pasted settings are appended to it.
@@ -125,7 +127,8 @@ impl Host {
             recent_output: String::new(),
             saved_files: Vec::new(),
             saved_sessions: SortedMap::new(),
-            grader: None,
+            find_task: None,
+            chapter: None,
             edit_request: None,
             draft_config: None,
             exited: false,

@@ -1,5 +1,6 @@
 //! The session: takes input lines, returns terminal output, and keeps the snapshots for `back`.
 
+mod check;
 mod complete;
 mod filmed;
 mod history;
@@ -137,8 +138,8 @@ impl Shell {
     }
 
     /// Enables the command `grade`.
-    pub fn with_grader(mut self, grader: crate::grade::GradeFn) -> Shell {
-        self.host.grader = Some(grader);
+    pub fn with_tasks(mut self, find_task: crate::grade::FindTask) -> Shell {
+        self.host.find_task = Some(find_task);
         self
     }
 

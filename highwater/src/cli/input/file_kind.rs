@@ -25,6 +25,8 @@ pub enum FileKind {
     ScenarioInYaml,
     Record,
     Film,
+    /// A student's work on a course.
+    HandIn,
     /// What `--jsonl` writes.
     SweepLines,
     /// What `--json` prints.
@@ -92,6 +94,7 @@ impl FileKind {
             _ if text.lines().any(has_checksum) || first_line.contains("{\"highwater_record\"") => {
                 FileKind::Record
             }
+            Some(_) if shell::grade::hand_in::is_hand_in(text) => FileKind::HandIn,
             Some("film") => FileKind::Film,
             Some("of" | "variant") if first_line.contains("\"verdict\"") => FileKind::SweepLines,
             Some("of") if first_line.contains("\"complete_faults\"") => FileKind::SweepLines,

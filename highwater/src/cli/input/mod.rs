@@ -212,7 +212,7 @@ impl Input {
 
 /// Returns the seed that the shell's `save` has written.
 fn session_seed(file: &ScenarioFile) -> Option<u64> {
-    file.field("from")?.text()?.strip_prefix("highwater shell --seed ")?.parse().ok()
+    shell::grade::hand_in::session_seed(file.field("from")?.text()?)
 }
 
 fn needs_kafka(argument: &Path, kafka: &RecordedKafka) -> String {

@@ -93,7 +93,7 @@ fn open(files: &[PathBuf], edits: &Edits, seed: Option<u64>) -> Result<(Shell, O
         }
     };
 
-    let shell = shell.with_grader(super::grade::grade_in_shell);
+    let shell = shell.with_tasks(crate::builtin::find);
     let cluster_file = others.iter().find(|path| has_cluster_extension(path));
     match &cluster_file.into_iter().chain(&sheets).collect::<Vec<_>>()[..] {
         [] => Ok((shell, sheet, seed)),

@@ -6,6 +6,7 @@
 //! No run depends on these keys. The page reads their texts from the file, so the types here hold only what the
 //! simulator and the marker need.
 
+pub mod exercises;
 mod schema;
 mod start;
 mod task;

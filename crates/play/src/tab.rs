@@ -1,0 +1,60 @@
+//! Starts the tab Type or Check of a chapter, and answers with the ticks of a Check. `page/src/play/marks.ts` has their type.
+
+use scenario::chapter::Tab;
+use serde_json::{Value, json};
+use shell::Shell;
+use shell::grade::{GoalResult, Marker};
+
+use crate::Simulator;
+use crate::error::RequestError;
+
+/// The task of a session.
+pub struct SessionTask {
+    name: String,
+    seed: u64,
+    marker: Marker,
+}
+
+impl Simulator {
+    /// Returns a shell after the set-up of a tab, and the tab's task if it has one.
+    pub(crate) fn start_tab(
+        &self,
+        name: &str,
+        text: &str,
+        tab: Tab,
+        seed: u64,
+    ) -> Result<(Shell, Option<SessionTask>), RequestError> {
+        let file = self.parse(name, text)?;
+        let start =
+            file.start_of(tab).ok_or_else(|| RequestError::plain(format!("{name} has no tab {tab:?}")))?;
+        self.runnable(&self.parse(name, &start.document.to_string())?, None, &[], seed)?;
+        let shell = Shell::filmed(Some(start.document.clone()), seed).map_err(RequestError::plain)?;
+
+        let Some(task) = file.chapter().task.as_ref().filter(|_| tab == Tab::Check) else {
+            return Ok((shell, None));
+        };
+        let marker = Marker::new(task, seed).map_err(RequestError::plain)?;
+        Ok((shell.with_chapter(file), Some(SessionTask { name: name.to_owned(), seed, marker })))
+    }
+}
+
+impl SessionTask {
+    /// Marks exactly what the student would hand in now, so the ticks cannot differ from the result of `grade`.
+    pub fn mark(&mut self, shell: &Shell) -> String {
+        let attempt = shell.attempt().expect("the shell has started with this task");
+        let grade = self.marker.mark(&attempt);
+
+        let goal = |goal: &GoalResult| json!({ "label": goal.text, "reached": goal.at.is_some(), "found": goal.found });
+        let goals: Value = grade.results.iter().map(goal).collect();
+        let marks = json!({
+            "solved": grade.is_solved(),
+            "goals": goals,
+            "invariants": grade.invariants,
+            "forbidden": grade.forbidden,
+            "faults": grade.faults,
+            "failed": grade.failed,
+            "attempt": attempt.to_json(&self.name, self.seed),
+        });
+        marks.to_string()
+    }
+}

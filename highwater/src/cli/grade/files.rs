@@ -1,0 +1,175 @@
+//! Finds the teacher's tasks and the students' files among the arguments of `grade`.
+//!
+//! Nothing in the last argument is ever taken for a task, so a student cannot hand in an easier chapter.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use scenario::text::quote_path;
+use shell::grade::hand_in::{HandIn, StudentWork};
+
+use crate::cli::files::portable_name;
+use crate::cli::input::{FileKind, purpose};
+
+/// A hand-in for the whole course has some tens of kilobytes.
+const MAX_FILE_BYTES: u64 = 8_000_000;
+/// What archivers and file managers add to a folder, besides hidden files.
+const SYSTEM_FILES: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];
+
+#[derive(Default)]
+pub struct ClassFiles {
+    /// Files and built-in names.
+    pub tasks: Vec<PathBuf>,
+    pub students: Vec<StudentFile>,
+}
+
+pub struct StudentFile {
+    pub path: PathBuf,
+    /// The path in the table. Learning platforms put the student's name there.
+    pub name: String,
+    /// `None` if the file is no student's work.
+    pub content: Result<Option<HandIn>, String>,
+}
+
+impl ClassFiles {
+    /// `csv` is left out, if an earlier run has written it into the students' folder.
+    pub fn find(arguments: &[PathBuf], csv: Option<&Path>) -> Result<ClassFiles, String> {
+        let (last, earlier) = arguments.split_last().expect("clap requires a path");
+        if !last.exists() {
+            let help = "the last argument is a student's file, or a folder of such files";
+            return Err(format!(
+                "error: {}: there is no such file or folder\n  = help: {help}",
+                last.display()
+            ));
+        }
+
+        // A file that is named by itself comes first, so that a teacher may keep a chapter in the students' folder.
+        let mut found = ClassFiles::default();
+        let mut seen = BTreeSet::new();
+        let mut is_new = |path: &PathBuf| seen.insert(identity(path));
+        for path in earlier.iter().filter(|path| !path.is_dir() && is_new(path)) {
+            let file = StudentFile::read(path, Path::new(""));
+            if file.is_task() {
+                found.tasks.push(file.path);
+            } else {
+                found.students.push(file);
+            }
+        }
+        let students = files_in(last).into_iter().filter(&mut is_new);
+        found.students.extend(students.map(|path| StudentFile::read(&path, last)));
+        for folder in earlier.iter().filter(|path| path.is_dir()) {
+            found.add_folder(folder, files_in(folder).into_iter().filter(&mut is_new))?;
+        }
+
+        let csv = csv.filter(|path| path.extension().is_some_and(|it| it == "csv")).map(identity);
+        found.students.retain(|file| !file.is_foreign() || Some(identity(&file.path)) != csv);
+        if found.students.iter().all(StudentFile::is_foreign) {
+            return Err(nothing_to_mark(last));
+        }
+        Ok(found)
+    }
+
+    /// Adds a folder of the teacher's chapters, or of more students.
+    fn add_folder(&mut self, folder: &Path, paths: impl Iterator<Item = PathBuf>) -> Result<(), String> {
+        let files: Vec<StudentFile> = paths.map(|path| StudentFile::read(&path, Path::new(""))).collect();
+        let work = files.iter().find(|file| matches!(file.content, Ok(Some(_))));
+        match (files.iter().find(|file| file.is_task()), work) {
+            (Some(task), Some(work)) => {
+                return Err(format!(
+                    "error: {}: found both a scenario, {}, and a student's file, {}\n  = help: name your chapters one by one, and the students' folder last",
+                    folder.display(),
+                    task.name,
+                    work.name
+                ));
+            }
+            (None, None) => {
+                let help = "name the folder of your chapters first, and the students' folder last";
+                return Err(format!("error: {}: found no chapter\n  = help: {help}", folder.display()));
+            }
+            (Some(_), None) => {
+                self.tasks.extend(files.into_iter().filter(StudentFile::is_task).map(|file| file.path))
+            }
+            (None, Some(_)) => self.students.extend(files),
+        }
+        Ok(())
+    }
+}
+
+impl StudentFile {
+    fn read(path: &Path, folder: &Path) -> StudentFile {
+        let inner = path.strip_prefix(folder).ok().filter(|inner| !inner.as_os_str().is_empty());
+        StudentFile { path: path.to_owned(), name: portable_name(inner.unwrap_or(path)), content: read(path) }
+    }
+
+    fn is_foreign(&self) -> bool {
+        matches!(self.content, Ok(None))
+    }
+
+    /// A path that does not exist may be a built-in name.
+    fn is_task(&self) -> bool {
+        !self.path.exists()
+            || self.is_foreign()
+                && matches!(FileKind::of_path(&self.path), FileKind::Scenario | FileKind::Record)
+    }
+}
+
+/// Returns true for the arguments `EXERCISE SESSION`: no folder, no hand-in and no quiz.
+pub fn is_single_session(task: &Path, session: &Path) -> bool {
+    let is_for_table = |path: &Path| match read(path) {
+        Ok(Some(hand_in)) => {
+            !hand_in.entries.iter().any(|entry| matches!(entry.work, StudentWork::Session(_)))
+        }
+        _ => matches!(FileKind::of_path(path), FileKind::Folder | FileKind::HandIn),
+    };
+    !is_for_table(task) && !is_for_table(session)
+}
+
+fn read(path: &Path) -> Result<Option<HandIn>, String> {
+    let unreadable = |error: std::io::Error| format!("the file cannot be read: {error}");
+    let metadata = path.metadata().map_err(unreadable)?;
+    // Reading a pipe could block.
+    if !metadata.is_file() {
+        return Err("this is no regular file, and no folder that can be listed".to_owned());
+    }
+    if metadata.len() > MAX_FILE_BYTES {
+        return Err(format!("the file has more than {} MB", MAX_FILE_BYTES / 1_000_000));
+    }
+
+    let text = shell::decode_text(&std::fs::read(path).map_err(unreadable)?);
+    text.map_or(Ok(None), |text| HandIn::read(&text))
+}
+
+/// Returns the files below a folder, sorted, or else the path itself. Links to folders are not followed.
+fn files_in(path: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = path.read_dir() else { return vec![path.to_owned()] };
+    let mut files = Vec::new();
+    for entry in entries.flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with('.') || SYSTEM_FILES.contains(&name.as_str()) {
+            continue;
+        }
+        match entry.file_type() {
+            Ok(kind) if kind.is_dir() => files.extend(files_in(&entry.path())),
+            _ => files.push(entry.path()),
+        }
+    }
+    files.sort();
+    files
+}
+
+fn identity(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+fn nothing_to_mark(path: &Path) -> String {
+    let help = match FileKind::of_path(path) {
+        FileKind::Scenario => {
+            format!("name the students' folder after it: highwater grade {} FOLDER", quote_path(path))
+        }
+        FileKind::Folder | FileKind::Unknown | FileKind::OtherJson => {
+            "students save their file with \"Hand in\" in the course. Unpack any archive first".to_owned()
+        }
+        _ => purpose(path).unwrap_or_default(),
+    };
+    format!("error: {}: found no student's work\n  = help: {help}", path.display())
+}

@@ -1,0 +1,150 @@
+//! Marks each task of a student's file. Whatever goes wrong becomes a note, and the other tasks and files go on.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use scenario::ScenarioFile;
+use shell::grade::hand_in::{HandInEntry, QuizAnswers, StudentWork};
+use shell::grade::quiz::{QuizQuestion, grade_quiz, seed_of_student};
+use shell::grade::{Grade, Marker, grade_handed_in};
+
+use super::files::StudentFile;
+use super::tasks::TeacherTasks;
+
+#[derive(Default)]
+pub struct MarkedFile {
+    pub student: String,
+    pub file: String,
+    pub tasks: Vec<MarkedTask>,
+    /// Remarks on the whole file.
+    pub notes: Vec<String>,
+}
+
+pub struct MarkedTask {
+    pub name: String,
+    pub score: TaskScore,
+    pub notes: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TaskScore {
+    Solved,
+    NotSolved,
+    Quiz { right: usize, of: usize },
+    NotMarked,
+}
+
+impl MarkedFile {
+    pub fn solved(&self) -> usize {
+        let is_solved = |task: &&MarkedTask| match task.score {
+            TaskScore::Quiz { right, of } => right == of && of > 0,
+            score => score == TaskScore::Solved,
+        };
+        self.tasks.iter().filter(is_solved).count()
+    }
+
+    pub fn is_solved(&self) -> bool {
+        !self.tasks.is_empty() && self.solved() == self.tasks.len()
+    }
+}
+
+pub fn mark_file(file: &StudentFile, tasks: &TeacherTasks) -> MarkedFile {
+    let mut marked = MarkedFile { file: file.name.clone(), ..MarkedFile::default() };
+    match &file.content {
+        Err(problem) => marked.notes.push(problem.clone()),
+        Ok(None) => marked.notes.push("this is no hand-in and no saved session".to_owned()),
+        Ok(Some(hand_in)) => {
+            marked.student.clone_from(&hand_in.student);
+            marked.tasks =
+                hand_in.entries.iter().map(|entry| mark_entry(entry, &hand_in.student, tasks)).collect();
+            marked.tasks.sort_by(|a, b| a.name.cmp(&b.name));
+            marked.notes.extend(marked.tasks.is_empty().then(|| "the file has no task".to_owned()));
+        }
+    }
+    marked
+}
+
+/// Says in each file of a student that there is another. Which one counts is the teacher's choice.
+pub fn note_duplicates(marked: &mut [MarkedFile], files: &[StudentFile]) {
+    assert_eq!(marked.len(), files.len());
+    let names: Vec<String> = marked.iter().map(|file| file.student.to_lowercase()).collect();
+    for (index, file) in files.iter().enumerate().filter(|(_, file)| matches!(file.content, Ok(Some(_)))) {
+        let mut namesakes = (0..files.len()).filter(|other| *other != index && names[*other] == names[index]);
+        if let Some(copy) = namesakes.clone().find(|other| files[*other].content == file.content) {
+            marked[index].notes.push(format!("the same content as {}", files[copy].name));
+        } else if let Some(other) = namesakes.next().filter(|_| !names[index].is_empty()) {
+            marked[index].notes.push(format!("the same name as in {}", files[other].name));
+        }
+    }
+}
+
+fn mark_entry(entry: &HandInEntry, student: &str, tasks: &TeacherTasks) -> MarkedTask {
+    let file = match &entry.work {
+        StudentWork::Session(session) => tasks.of_session(session),
+        _ => tasks.by_name(&entry.task),
+    };
+    let name = file.as_ref().map_or(&entry.task, |file| &file.name).clone();
+
+    let result = catch_unwind(AssertUnwindSafe(|| score(file?, entry, student))).unwrap_or_else(|_| {
+        Err("the simulator stopped on an assertion, which is a bug of Highwater".to_owned())
+    });
+    let (score, notes) = result.unwrap_or_else(|problem| (TaskScore::NotMarked, vec![problem]));
+    MarkedTask { name, score, notes }
+}
+
+/// Returns the score, and the notes on it.
+fn score(
+    file: &ScenarioFile,
+    entry: &HandInEntry,
+    student: &str,
+) -> Result<(TaskScore, Vec<String>), String> {
+    let grade: Grade = match &entry.work {
+        StudentWork::Quiz(quiz) => return score_quiz(file, quiz, entry.seed, student),
+        StudentWork::Session(session) => grade_handed_in(file, session, entry.seed)?,
+        StudentWork::Attempt(attempt) => {
+            let task = file.chapter().task.as_ref().ok_or("this chapter has no Check")?;
+            Marker::new(task, entry.seed)?.mark(attempt)
+        }
+    };
+    Ok(match grade.problem() {
+        None => (TaskScore::Solved, Vec::new()),
+        Some(problem) => (
+            TaskScore::NotSolved,
+            vec![format!("{} of {} reached; {problem}", grade.reached(), grade.results.len())],
+        ),
+    })
+}
+
+fn score_quiz(
+    lab: &ScenarioFile,
+    quiz: &QuizAnswers,
+    seed: u64,
+    student: &str,
+) -> Result<(TaskScore, Vec<String>), String> {
+    let grade = grade_quiz(lab, quiz, seed)?;
+    let mut notes = Vec::new();
+    if !grade.is_same_lab {
+        notes.push("the student's scenario differs from the lab, so its questions may differ too".to_owned());
+    } else if !grade.is_same_run {
+        notes.push(
+            "the digest differs: the student's run had other settings, nodes or another version".to_owned(),
+        );
+    }
+    if seed != seed_of_student(student) {
+        notes.push(format!("seed {seed} is not derived from the student's name"));
+    }
+
+    for QuizQuestion { text, right, guess } in &grade.questions {
+        match (guess, right) {
+            (Some(guess), None) => notes.push(format!("{text} {guess} (free text, not marked)")),
+            (Some(guess), Some(right)) if guess != right => {
+                notes.push(format!("{text} {guess}, but it is {right}"))
+            }
+            _ => {}
+        }
+    }
+    notes.extend(grade.unmatched.first().map(|line| format!("not a question of this run: {line}")));
+
+    let closed = || grade.questions.iter().filter(|question| question.right.is_some());
+    let right = closed().filter(|question| question.guess == question.right).count();
+    Ok((TaskScore::Quiz { right, of: closed().count() }, notes))
+}

@@ -1,0 +1,87 @@
+//! `highwater grade`: marks the files of a class in a table, or one saved session goal by goal.
+
+mod files;
+mod marks;
+mod table;
+mod tasks;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use rayon::prelude::*;
+
+use super::forecast::Forecast;
+use super::input::Input;
+use super::out;
+use files::ClassFiles;
+use marks::MarkedFile;
+use tasks::TeacherTasks;
+
+/// Options of `highwater grade`.
+#[derive(Args, Debug)]
+pub struct GradeArgs {
+    /// The students' files, or a folder of them. Before them, name any chapters of your own, a folder of chapters, or an
+    /// exercise such as `exercise-4`
+    #[arg(required = true, value_name = "PATH")]
+    pub paths: Vec<PathBuf>,
+    /// Write the marks as CSV, with a row for each student's file; `-` prints them in place of the table
+    #[arg(long, value_name = "FILE")]
+    pub csv: Option<PathBuf>,
+    /// The seed of a single saved session [default: the seed of the session]
+    #[arg(long, conflicts_with = "csv")]
+    pub seed: Option<u64>,
+}
+
+/// Returns 0 if everything is solved, and 1 otherwise.
+pub fn grade(args: &GradeArgs) -> Result<u8, String> {
+    match &args.paths[..] {
+        [task, session] if args.seed.is_some() || args.csv.is_none() && files::is_single_session(task, session) => {
+            grade_session(task, session, args.seed)
+        }
+        _ if args.seed.is_some() => {
+            Err("error: --seed applies to one exercise and one saved session\n  = help: remove --seed: each student's file has its own".to_owned())
+        }
+        paths => grade_class(paths, args.csv.as_ref()),
+    }
+}
+
+/// Prints which goals were reached.
+fn grade_session(task: &Path, path: &Path, seed: Option<u64>) -> Result<u8, String> {
+    let task = tasks::load(task)?;
+    let input = Input::plain(path)?;
+    let session = tasks::without_programs(&input)?;
+    let seed = seed.or(input.seed()).ok_or_else(|| {
+        let file = path.display();
+        format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
+    })?;
+    Forecast::default().runs(&input.scenario(None, &[])?, seed, 1).admit_serial()?;
+
+    let grade =
+        shell::grade::grade_saved(&task, &session, seed).map_err(|error| format!("error: {error}"))?;
+    out::plain(&grade.report(&task.name));
+    Ok(u8::from(!grade.is_solved()))
+}
+
+fn grade_class(paths: &[PathBuf], csv: Option<&PathBuf>) -> Result<u8, String> {
+    let ClassFiles { tasks, students } = ClassFiles::find(paths, csv.map(PathBuf::as_path))?;
+    let inputs: Vec<&Path> =
+        tasks.iter().chain(students.iter().map(|file| &file.path)).map(PathBuf::as_path).collect();
+    super::files::check(&inputs, &[("--csv", csv)])?;
+    let tasks = TeacherTasks::load(&tasks)?;
+
+    let mut marked: Vec<MarkedFile> =
+        students.par_iter().map(|file| marks::mark_file(file, &tasks)).collect();
+    marks::note_duplicates(&mut marked, &students);
+    marked.sort_by_cached_key(|file| (file.student.is_empty(), file.student.to_lowercase()));
+
+    match csv {
+        Some(path) if path == Path::new("-") => out::transcript(&table::csv(&marked)),
+        Some(path) => {
+            out::plain(&table::text(&marked));
+            std::fs::write(path, table::csv(&marked))
+                .map_err(|error| format!("error: --csv {}: {error}", path.display()))?;
+        }
+        None => out::plain(&table::text(&marked)),
+    }
+    Ok(u8::from(!marked.iter().all(MarkedFile::is_solved)))
+}

@@ -1,0 +1,102 @@
+//! The teacher's tasks: the files that were named, and the built-in scenarios. A name in a student's file is looked up
+//! here, and is never used as a path.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use scenario::ScenarioFile;
+use serde_json::Value;
+use shell::grade::has_same_cluster;
+
+use crate::builtin;
+use crate::cli::input::Input;
+
+/// The built-in scenarios that a class works on. Others, such as the benchmarks, can take minutes.
+const TEACHING_FOLDERS: [&str; 5] = ["lessons", "challenges", "course", "labs", "anomalies"];
+
+pub struct TeacherTasks {
+    named: Vec<ScenarioFile>,
+    built_in: Vec<BuiltInTask>,
+}
+
+struct BuiltInTask {
+    name: String,
+    text: &'static str,
+    parsed: OnceLock<ScenarioFile>,
+}
+
+impl TeacherTasks {
+    pub fn load(paths: &[PathBuf]) -> Result<TeacherTasks, String> {
+        let mut named: Vec<ScenarioFile> = Vec::new();
+        for path in paths {
+            let file = load(path)?;
+            if let Some(other) = named.iter().find(|other| other.name == file.name) {
+                let help =
+                    "students' files refer to a task by its name, so give only the one that you handed out";
+                return Err(format!(
+                    "error: {} and {} have the same name\n  = help: {help}",
+                    other.path.display(),
+                    path.display()
+                ));
+            }
+            named.push(file);
+        }
+
+        let teaching =
+            builtin::all().into_iter().filter(|(folder, ..)| TEACHING_FOLDERS.contains(&folder.as_str()));
+        let built_in =
+            teaching.map(|(_, name, text)| BuiltInTask { name, text, parsed: OnceLock::new() }).collect();
+        Ok(TeacherTasks { named, built_in })
+    }
+
+    /// A file hides the built-in scenario of the same name.
+    pub fn by_name(&self, name: &str) -> Result<&ScenarioFile, String> {
+        let built_in = || self.built_in.iter().find(|task| task.name == name).map(BuiltInTask::file);
+        let found = self.named.iter().find(|file| file.name == name).or_else(built_in);
+        found.ok_or_else(|| {
+            "there is no such task; if it is yours, name its file before the students' files".to_owned()
+        })
+    }
+
+    /// A saved session does not name its task, but has kept the task's cluster and its `about`.
+    pub fn of_session(&self, session: &Value) -> Result<&ScenarioFile, String> {
+        let is_origin = |file: &&ScenarioFile| {
+            let of_task = file.chapter().task.as_ref().map(|task| task.start.document.clone());
+            let start = of_task.or_else(|| file.document(None, &[]).ok());
+            start.is_some_and(|start| start["about"] == session["about"] && has_same_cluster(&start, session))
+        };
+        let candidates: Vec<&ScenarioFile> = match &self.named[..] {
+            [] => self.built_in.iter().map(BuiltInTask::file).filter(is_origin).collect(),
+            [only] => vec![only],
+            several => several.iter().filter(is_origin).collect(),
+        };
+
+        match candidates[..] {
+            [only] => Ok(only),
+            _ => Err(
+                "this saved session does not name its task; name that one task before the students' files"
+                    .to_owned(),
+            ),
+        }
+    }
+}
+
+impl BuiltInTask {
+    fn file(&self) -> &ScenarioFile {
+        self.parsed.get_or_init(|| {
+            let path = format!("{}.json", self.name);
+            scenario::parse(Path::new(&path), self.text.to_owned()).expect("the built-in scenarios are valid")
+        })
+    }
+}
+
+/// Loads a file, a built-in scenario, or an exercise by its number.
+pub fn load(argument: &Path) -> Result<ScenarioFile, String> {
+    without_programs(&Input::plain(argument)?)
+}
+
+pub fn without_programs(input: &Input) -> Result<ScenarioFile, String> {
+    let file = input.flattened(None, &[])?;
+    crate::cli::programs::refuse("grade", &file)?;
+    Ok(file)
+}
