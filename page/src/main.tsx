@@ -2,12 +2,12 @@
 
 import { render } from "preact";
 import { embeddedFilms } from "./film/embedded.ts";
-import { followBreak } from "./learn/break.ts";
-import { linkedRun, takeLessonFilms, takeLessonScenarios } from "./learn/course.ts";
-import { applyView, startNavigation } from "./learn/navigation.ts";
+import { linkedRun, redirected, takeLessonFilms, takeLessonScenarios } from "./learn/course.ts";
+import { applyTab, applyView, problem, startNavigation } from "./learn/navigation.ts";
 import { Root } from "./learn/root.tsx";
 import { startLive } from "./live/start.tsx";
 import { startClock } from "./play/clock.ts";
+import { isSession } from "./play/session.ts";
 import { isKafkaFilm } from "./run/kafka.ts";
 import { loadRunner } from "./runner/load.ts";
 import { describeFailure } from "./runner/runner.ts";
@@ -42,7 +42,6 @@ async function start(root: HTMLElement): Promise<void> {
   selectRun(hash());
   applyView(hash());
   startNavigation();
-  followBreak();
   // By the time of the event, `syncUrl` may have replaced the new fragment.
   addEventListener("hashchange", ({ newURL }) => navigate(new URLSearchParams(new URL(newURL).hash.slice(1))));
   root.replaceChildren();
@@ -66,13 +65,15 @@ async function start(root: HTMLElement): Promise<void> {
 }
 
 /** Applies a link. If it refers to another run, simulates that run first. */
-async function navigate(link: URLSearchParams): Promise<void> {
+async function navigate(given: URLSearchParams): Promise<void> {
+  const link = redirected(given);
   selectRun(link);
   const shown = run.value;
   if (runner.value === null) reportMissing(link);
   else await runLinked(runner.value, link);
-  if (run.value !== shown) applyLink(link);
+  if (run.value !== shown && !isSession(run.value)) applyLink(link);
   applyView(link);
+  await applyTab(link);
 }
 
 /** Shows the embedded run of a link, if the page has it, at the link's moment. */
@@ -88,11 +89,11 @@ async function startWithoutFilm(root: HTMLElement, link: URLSearchParams): Promi
   if (runner.value === null) {
     throw new Error("There is no run in this page. highwater run LAB --html FILE writes a page with one.");
   }
-  const unsubscribe = connectionProblem.subscribe((problem) => {
-    root.textContent = problem || "A Kafka cluster starts …";
+  const unsubscribe = connectionProblem.subscribe((trouble) => {
+    root.textContent = trouble || "A Kafka cluster starts …";
   });
   await runFirst(runner.value, link).finally(unsubscribe);
-  if (run.value === null) throw new Error(describeFailure(runError.value ?? { kind: "stopped" }));
+  if (run.value === null) throw new Error(problem.value || describeFailure(runError.value ?? { kind: "stopped" }));
   listScenarios(await runner.value.scenarios());
   takeLessonScenarios(await runner.value.scenarios());
 }

@@ -1,25 +1,19 @@
-/** The lessons that a page offers, and their runs: embedded films, or else runs of the simulator. */
+/** The chapters that a page offers, and their runs: embedded films, or else runs of the simulator. */
 
 import { signal } from "@preact/signals";
 import { readFilmText } from "../film/read.ts";
+import { label } from "../labels.ts";
 import type { Lab, Run } from "../run/run.ts";
 import { type BuiltInScenario, describeFailure } from "../runner/runner.ts";
-import { expandSteps, readScenario } from "../scenario/scenario.ts";
 import { runner, simulate } from "../view/rerun.ts";
+import { currentSeed } from "../view/state.ts";
+import { type Chapter, chapterOf } from "./chapter.ts";
 import { questionOf } from "./stops.ts";
-
-export interface Lesson {
-  readonly name: string;
-  readonly title: string;
-  readonly about: string;
-  readonly text: string;
-  readonly isChallenge: boolean;
-}
 
 /** Identifies a run of a lesson. */
 export type Wanted = Pick<Lab, "name" | "text" | "seed" | "variant" | "settings">;
 
-export const course = signal<readonly Lesson[]>([]);
+export const course = signal<readonly Chapter[]>([]);
 
 const runs = new Map<string, Run>();
 
@@ -27,19 +21,23 @@ function keyOf({ name, text, seed, variant, settings }: Wanted): string {
   return JSON.stringify([name, text, seed, variant, settings]);
 }
 
-/** Returns no lesson for a scenario without stops. */
-function lessonOf({ name, text }: Pick<Lesson, "name" | "text">): Lesson[] {
-  const { title = name, about = "", steps } = readScenario(text);
-  const stops = expandSteps(steps).filter(({ step }) => "show" in step);
-  if (stops.length === 0) return [];
-  const isChallenge = stops.some(({ step }) => "challenge" in step);
-  return [{ name, title: String(title), about: String(about), text, isChallenge }];
+/** The names of all chapters, with those that need a simulator which the page lacks. */
+let order: readonly string[] = [];
+
+/** Returns the number of a chapter, which is the same with and without the simulator, or 0 if it is in no course. */
+export function numberOf({ name }: Chapter): number {
+  return order.length > 1 ? order.indexOf(name) + 1 : 0;
+}
+
+export function numberedTitle(chapter: Chapter): string {
+  return numberOf(chapter) === 0 ? chapter.title : `${numberOf(chapter)}. ${chapter.title}`;
 }
 
 /** Takes the lessons among a page's films. Returns the films without those of answers that have a question among them. */
 export function takeLessonFilms(films: readonly string[]): string[] {
-  // Only the film of a lesson has such a step, and other films can be too large to parse at once.
-  const lessons = new Map(films.filter((film) => film.includes('"verb":"show"')).map((it) => [it, readFilmText(it)]));
+  // Only the film of a chapter has such a step or key, and other films can be too large to parse at once.
+  const isChapter = (film: string) => film.includes('"verb":"show"') || film.includes('\\"chapter\\"');
+  const lessons = new Map(films.filter(isChapter).map((it) => [it, readFilmText(it)]));
   for (const run of lessons.values()) remember(run);
 
   // A page with only some of the answers is there to compare their runs.
@@ -51,19 +49,37 @@ export function takeLessonFilms(films: readonly string[]): string[] {
 
   const listed = films.filter((film) => !isAnswer(lessons.get(film)));
   const labs = new Map(questions.map(({ lab }) => [lab.name, lab]));
-  setCourse([...labs.values()].flatMap(lessonOf), listed.length);
+  setCourse([...labs.values()].map(chapterOf), listed.length);
   return listed;
 }
 
-/** The list of lessons would hide a page's other runs, so only a page without any has a course. */
-function setCourse(lessons: readonly Lesson[], entries: number): void {
-  course.value = lessons.length === entries ? lessons : [];
+/** The list of chapters would hide a page's other runs, so only a page without any has a course. */
+function setCourse(scenarios: readonly Chapter[], entries: number): void {
+  const chapters = scenarios.filter(({ isWritten }) => isWritten).length === entries ? scenarios : [];
+  order = chapters.map(({ name }) => name);
+  course.value = chapters.filter(({ watch, isBareChallenge }) => runner.peek() !== null || (watch && !isBareChallenge));
+}
+
+/** Leads a link to a challenge or an exercise to the chapter that has taken it over. */
+export function redirected(link: URLSearchParams): URLSearchParams {
+  const name = link.get("lab") ?? "";
+  const chapter = course.peek().find(({ replaces }) => replaces.includes(name));
+  const isToDetails = link.has("show") && link.get("view") !== "lesson";
+  // A lab keeps its own link, even if it is an exercise too.
+  const isLab = course.peek().some(({ labs }) => labs.includes(name));
+  if (chapter === undefined || order.includes(name) || link.has("text") || isToDetails || isLab) return link;
+  return new URLSearchParams({
+    lab: chapter.name,
+    seed: link.get("seed") ?? currentSeed(),
+    view: "lesson",
+    tab: "check",
+  });
 }
 
 /** Takes the lessons among the scenarios that were named on the command line. */
 export function takeLessonScenarios(scenarios: readonly BuiltInScenario[]): void {
   const given = scenarios.filter(({ folder }) => folder === "given");
-  setCourse(given.flatMap(lessonOf), given.length);
+  setCourse(given.map(chapterOf), given.length);
 }
 
 export function remember(run: Run): void {
@@ -96,7 +112,7 @@ export async function loadRun(wanted: Wanted): Promise<Run> {
   if (known !== undefined) return known;
 
   const simulator = runner.peek();
-  if (simulator === null) throw new Error("This page lacks that run. highwater learn --html FILE writes one with all.");
+  if (simulator === null) throw new Error(label("course.no_answers"));
   const { name, text, seed, variant, settings } = wanted;
   const outcome = await simulate(simulator, { name, text, seed, set: settings, variant: variant ?? undefined });
   if ("kind" in outcome) throw new Error(describeFailure(outcome));

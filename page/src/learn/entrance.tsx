@@ -1,34 +1,32 @@
-/** The button in Details that opens the lesson view, and the banner for a run that the view cannot draw. */
+/** The buttons in Details that lead back to the course. */
 
+import { isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
+import { chapterOf } from "./chapter.ts";
 import { course } from "./course.ts";
-import { whyNotDrawn } from "./fit.ts";
-import { refusedRun, showContents, showLessonView } from "./navigation.ts";
-import { isLesson } from "./stops.ts";
+import { leftForLab, openChapter, showContents, showLessonView } from "./navigation.ts";
+import { enter, tabsOf } from "./tabs.ts";
+import { workOf } from "./work.ts";
 
 export function LessonViewButton({ run }: { run: Run }) {
-  if (whyNotDrawn(run) === null) {
-    return (
-      <button type="button" onClick={showLessonView}>
-        Lesson view
-      </button>
-    );
-  }
-  if (course.value.length < 2) return null;
+  const { text, go } = wayBack(run);
+  if (!isSession(run) && tabsOf(chapterOf(run.lab)).length === 0) return null;
   return (
-    <button type="button" onClick={showContents}>
-      Lessons
+    <button type="button" onClick={go}>
+      {text}
     </button>
   );
 }
 
-export function WhyDetails({ run }: { run: Run }) {
-  const wasWanted = isLesson(run) || refusedRun.value?.lab.name === run.lab.name;
-  const reason = wasWanted ? whyNotDrawn(run) : null;
-  if (reason === null) return null;
-  return (
-    <p class="sent" role="status">
-      {reason}
-    </p>
-  );
+function wayBack(run: Run): { text: string; go: () => void } {
+  const lessonView = { text: "Lesson view", go: showLessonView };
+  if (isSession(run) || chapterOf(run.lab).isWritten) return lessonView;
+
+  const text = "← Back to the chapter";
+  const left = leftForLab.value;
+  if (left !== null && left !== "contents") return { text, go: () => enter(left, workOf(left.chapter).shared) };
+  // After a reload, only the lab tells where the student has come from.
+  const chapter = course.value.find(({ labs }) => labs.includes(run.lab.name));
+  if (left === null && chapter !== undefined) return { text, go: () => openChapter(chapter) };
+  return course.value.length > 1 ? { text: "← Chapters", go: showContents } : lessonView;
 }

@@ -1,31 +1,32 @@
-/** Where the student is: which view, which lesson, which answer and which stop. The stop follows from the playhead. */
+/** Where the student is: which view, which chapter, which answer and which stop. The stop follows from the playhead. */
 
 import { batch, computed, effect, signal } from "@preact/signals";
-import { isSession } from "../play/session.ts";
+import { label, setWording } from "../labels.ts";
+import { describeError, isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
-import { DEFAULT_LAB, rerun, runner } from "../view/rerun.ts";
+import { describeFailure } from "../runner/runner.ts";
+import { runner, simulate } from "../view/rerun.ts";
 import { listScenarios } from "../view/run-list.tsx";
+import { openTab as openSideTab } from "../view/side-pane.tsx";
 import { currentSeed, followedName, goTo, playing, previousRun, run, show, time, view } from "../view/state.ts";
-import { canLoad, course, knownRun, type Lesson, loadRun, remember, type Wanted } from "./course.ts";
-import { whyNotDrawn } from "./fit.ts";
+import { type Chapter, type ChapterTab, chapterOf } from "./chapter.ts";
+import { canLoad, course, knownRun, loadRun, remember, type Wanted } from "./course.ts";
 import { instant, play, stopMotion } from "./motion.ts";
 import { changeTimes } from "./script.ts";
 import { type Answer, isLesson, questionOf, stopsOf } from "./stops.ts";
+import { enter, openTab, type Place, place, tabsOf } from "./tabs.ts";
+import { changeWork, followOtherWindows, setFinished, workOf } from "./work.ts";
 
 /** The reason why the last click had no effect, or "". */
 export const problem = signal("");
-/** The last run that the lesson view could not draw. */
-export const refusedRun = signal<Run | null>(null);
-/** The names of the lessons that were finished, and the `progressKey` of each answer that was seen to its end. */
-export const done = signal<ReadonlySet<string>>(new Set());
+/** True while the simulator makes the run or the session that the student has asked for. */
+export const isLoading = signal(false);
+/** True if the student has gone to another stop since Watch was opened. Try then continues from there. */
+export const hasChosenStop = signal(false);
+/** The screen from which the student has opened a lab. */
+export const leftForLab = signal<Place | "contents" | null>(null);
 
-export function progressKey(lesson: string, variant: string | null): string {
-  return JSON.stringify([lesson, variant]);
-}
-
-export function markDone(lesson: string, variant: string | null): void {
-  done.value = new Set([...done.peek(), lesson, progressKey(lesson, variant)]);
-}
+export const tabName = (tab: ChapterTab) => label(tab === "watch" ? "course.watch" : `${tab}.tab`);
 
 /** The index of the last stop at or before the playhead. During a motion, the playhead is already at its end. */
 export const stopIndex = computed(() => {
@@ -39,19 +40,33 @@ export const stopIndex = computed(() => {
 /** Chooses the view for a page that has just opened, or for a link. */
 export function applyView(link: URLSearchParams): void {
   const current = run.peek();
-  if (current === null) return;
-
   const wanted = link.get("view");
   const namesRun = link.has("lab") || link.has("show");
-  // A link to Details names a picture. A failure and a comparison are explained only there.
-  const opensAsLesson = isLesson(current) && !link.has("show") && current.verdict === "pass" && !isCompared();
+  // A link to free play has chosen its view already.
+  if (current === null || (isSession(current) && namesRun)) return;
 
-  if (course.peek().length > 1 && (wanted === "course" || !namesRun)) {
+  const chapter = chapterOf(current.lab);
+  const hasTabs = tabsOf(chapter).length > 0;
+  const isChapter = isLesson(current) || !chapter.watch;
+  // A link to Details names a picture. A failure and a comparison are explained only there.
+  const opensAsLesson = isChapter && !link.has("show") && current.verdict === "pass" && !isCompared();
+
+  if (course.peek().length > 1 && (wanted === "course" || !namesRun || !hasTabs)) {
     showContents();
-  } else if (wanted === "lesson" || opensAsLesson) {
+  } else if (hasTabs && (wanted === "lesson" || opensAsLesson)) {
     if (!link.has("t")) goTo(0);
-    showLessonView();
+    showWatch();
+    hasChosenStop.value = link.has("t") && stopIndex.peek() > 0;
   } else showDetails();
+}
+
+/** Opens the tab that a link names, once its run is on the screen. Without one, opens the chapter's first tab. */
+export async function applyTab(link = new URLSearchParams()): Promise<void> {
+  const here = place.peek();
+  if (view.peek() !== "lesson" || here?.tab !== "watch") return;
+  const tabs = tabsOf(here.chapter);
+  const tab = tabs.find((tab) => tab === link.get("tab")) ?? tabs[0];
+  if (tab !== "watch") await enter({ ...here, tab }, link.get("work"));
 }
 
 function isCompared(): boolean {
@@ -59,6 +74,8 @@ function isCompared(): boolean {
 }
 
 export function showContents(): void {
+  cancelLoading();
+  problem.value = "";
   stopMotion();
   view.value = "course";
 }
@@ -68,12 +85,19 @@ export function showDetails(): void {
   batch(() => {
     goTo(instant.peek()?.at ?? time.peek());
     stopMotion();
+    cancelLoading();
+    openSideTab.value = isSession(run.peek()) ? "shell" : view.peek() === "details" ? openSideTab.peek() : "";
     view.value = "details";
   });
 }
 
-/** Opens the lesson view at the stop before the playhead. A run that it cannot draw stays in Details. */
+/** Leaves Details for the stop before the playhead, or for the tab of a session. */
 export function showLessonView(): void {
+  showWatch();
+  applyTab();
+}
+
+function showWatch(): void {
   const current = run.peek();
   if (current === null) return;
 
@@ -88,17 +112,20 @@ export function showLessonView(): void {
 }
 
 export function startNavigation(): void {
-  // A run can also outgrow the view, in Break.
+  followOtherWindows();
+  // Details is English. The list of chapters has the words of its first chapter.
+  effect(() =>
+    setWording(view.value === "details" ? {} : view.value === "course" ? course.value[0] : place.value?.chapter),
+  );
   effect(() => {
     const current = run.value;
-    if (view.value !== "lesson" || current === null) return;
-    if (whyNotDrawn(current) !== null) {
-      refusedRun.value = current;
-      showDetails();
-    } else if (!isSession(current)) {
-      // Finding the changes takes a few frames, which the first motion should not have to wait for.
-      setTimeout(() => changeTimes(current));
-    }
+    if (view.value !== "lesson" || current === null || isSession(current)) return;
+    // Finding the changes takes a few frames, which the first motion should not have to wait for.
+    setTimeout(() => changeTimes(current));
+  });
+  // The first call compiles the simulator of a file, in a worker. That is done before a student comes to Try.
+  effect(() => {
+    if (view.value !== "details") runner.peek()?.scenarios();
   });
 }
 
@@ -108,14 +135,28 @@ export function showStop(next: Run, index: number): void {
   const { at } = stops[Math.min(index, stops.length - 1)];
   batch(() => {
     stopMotion();
+    cancelLoading();
+    hasChosenStop.value = true;
     problem.value = "";
     previousRun.value = null;
     followedName.value = "";
     if (next === run.peek()) goTo(at);
     else show(next, { at, subject: null });
     view.value = "lesson";
+    if (index >= stops.length - 1 && isLesson(next)) markWatched(next);
   });
 }
+
+function markWatched(watched: Run): void {
+  const chapter = chapterOf(watched.lab);
+  const { variant } = watched.lab;
+  if (variant !== null) changeWork(chapter, { answers: [...new Set([...workOf(chapter).answers, variant])] });
+  if (variant !== null) seenNow.add(variant);
+  if (variant !== null || questionOf(watched) === null) setFinished(chapter, "watch");
+}
+
+/** The answers that were watched since the chapter was opened. A rehearsal must not make a lecture skip them. */
+const seenNow = new Set<string>();
 
 /** Plays the motion from the stop before, and ends at this one. */
 function moveToStop(next: Run, index: number): void {
@@ -124,27 +165,45 @@ function moveToStop(next: Run, index: number): void {
   batch(() => {
     showStop(next, index);
     if (stop.metric === null) play(next, stops[index - 1]?.at ?? 0, stop.at);
-    if (index >= stops.length - 1 && next.lab.variant !== null) markDone(next.lab.name, next.lab.variant);
   });
 }
 
-/** Counts the requests for runs, so that a slow one does not replace what the student has chosen since. */
+/** Counts the requests for runs and sessions, so that a slow one does not replace what the student has chosen since. */
 let requests = 0;
 
-async function withRun(wanted: Wanted, use: (loaded: Run) => void): Promise<void> {
-  const request = ++requests;
-  try {
-    const loaded = knownRun(wanted) ?? (await loadRun(wanted));
-    if (request === requests) use(loaded);
-  } catch (error) {
-    problem.value = error instanceof Error ? error.message : String(error);
-  }
+function cancelLoading(): void {
+  requests++;
+  isLoading.value = false;
 }
 
-export function openLesson({ name, text }: Lesson): Promise<void> {
+/** Uses a value at once if it is there, and otherwise when it comes, unless the student has gone elsewhere by then. */
+export async function whenLoaded<T>(wanted: T | Promise<T>, use: (loaded: T) => void): Promise<void> {
+  const request = ++requests;
+  isLoading.value = wanted instanceof Promise;
+  try {
+    const loaded = wanted instanceof Promise ? await wanted : wanted;
+    if (request === requests) use(loaded);
+  } catch (error) {
+    problem.value = describeError(error);
+  }
+  if (request === requests) isLoading.value = false;
+}
+
+function withRun(wanted: Wanted, use: (loaded: Run) => void): Promise<void> {
+  return whenLoaded(knownRun(wanted) ?? loadRun(wanted), use);
+}
+
+export function openChapter(chapter: Chapter): Promise<void> {
+  const { name, text } = chapter;
   const seed = currentSeed();
   return withRun({ name, text, seed, variant: null, settings: [] }, (loaded) => {
+    if (!chapter.watch) {
+      enter({ chapter, seed, tab: tabsOf(chapter)[0], origin: { run: loaded, stop: 0 } }, workOf(chapter).shared);
+      return;
+    }
+    seenNow.clear();
     moveToStop(loaded, 0);
+    hasChosenStop.value = false;
     // The run has failed before its first stop, and only Details explains that.
     if (!isLesson(loaded)) showDetails();
   });
@@ -173,41 +232,64 @@ export interface Next {
 }
 
 export function nextOf(current: Run, index: number): Next | null {
-  if (index < stopsOf(current).length - 1) return { label: "Next", go: () => moveToStop(current, index + 1) };
+  if (index < stopsOf(current).length - 1)
+    return { label: label("course.next"), go: () => moveToStop(current, index + 1) };
 
   // A presenter's remote has only this button, so it also leads through the answers.
   const question = questionOf(current);
   const answers = (question?.answers ?? []).filter(({ variant }) => canLoad({ ...current.lab, variant }));
-  const unseen = answers.find(
-    ({ variant }) => variant !== current.lab.variant && !done.value.has(progressKey(current.lab.name, variant)),
-  );
+  const unseen = answers.find(({ variant }) => variant !== current.lab.variant && !seenNow.has(variant));
   if (question !== null && index === question.stop && answers.length > 0)
-    return { label: "Next", go: () => choose(current, unseen ?? answers[0]) };
+    return { label: label("course.next"), go: () => choose(current, unseen ?? answers[0]) };
   if (question !== null && unseen !== undefined) {
-    const label = answers.length === 2 ? "Try the other answer" : "Try another answer";
-    return { label, go: () => goToStop(current, question.stop) };
+    const text = label("course.other_answer", { count: answers.length - 1 });
+    return { label: text, go: () => goToStop(current, question.stop) };
   }
-  return followingLesson(current.lab.name);
+  return place.value && afterTab(place.value);
 }
 
-export function followingLesson(name: string): Next | null {
-  const lessons = course.value;
-  const position = lessons.findIndex((lesson) => lesson.name === name);
-  const following = position < 0 ? undefined : lessons[position + 1];
-  if (following === undefined) return lessons.length > 1 ? { label: "All lessons", go: showContents } : null;
-  return { label: following.isChallenge ? "Next challenge" : "Next lesson", go: () => openLesson(following) };
+/** The end of a tab leads to the next tab with its own start, and the end of the last tab to the next chapter. */
+export function afterTab(here: Place): Next | null {
+  if (here.origin === null) return null;
+  const tabs = tabsOf(here.chapter);
+  const tab = here.chapter.isBareChallenge && here.tab === "watch" ? tabs.at(-1) : tabs.at(tabs.indexOf(here.tab) + 1);
+  if (tab !== undefined && tab !== "watch") return { label: label(`${tab}.next`), go: () => enter({ ...here, tab }) };
+
+  const chapters = course.value;
+  const position = chapters.findIndex(({ name }) => name === here.chapter.name);
+  const following = position < 0 ? undefined : chapters.at(position + 1);
+  if (following !== undefined) return { label: label("course.next_chapter"), go: () => openChapter(following) };
+  return chapters.length > 1 ? { label: label("course.all_chapters"), go: showContents } : null;
+}
+
+/** The teacher may have removed prompts since the student's last visit. */
+export function promptIndex(chapter: Chapter): number {
+  return Math.max(0, Math.min(workOf(chapter).prompt, (chapter.type?.length ?? 0) - 1));
+}
+
+export function afterPrompt(here: Place): Next | null {
+  const prompt = promptIndex(here.chapter) + 1;
+  if (prompt >= (here.chapter.type?.length ?? 0)) return afterTab(here);
+  return { label: label("course.next"), go: () => changeWork(here.chapter, { prompt }) };
 }
 
 /** The first press during a motion skips to its end. */
 export function goForward(): void {
-  const current = run.peek();
+  const here = place.peek();
   if (instant.peek() !== null) stopMotion();
-  else if (current !== null) nextOf(current, stopIndex.peek())?.go();
+  else if (here?.tab === "watch" && here.origin !== null) nextOf(here.origin.run, here.origin.stop)?.go();
+  else if (here !== null) (here.tab === "type" ? afterPrompt(here) : afterTab(here))?.go();
 }
 
 export function goBack(): void {
-  const current = run.peek();
-  if (current !== null && stopIndex.peek() > 0) goToStop(current, stopIndex.peek() - 1);
+  const here = place.peek();
+  if (here === null) return;
+  const { chapter, tab, origin } = here;
+  const tabs = tabsOf(chapter);
+
+  if (tab === "watch" && origin !== null && origin.stop > 0) goToStop(origin.run, origin.stop - 1);
+  else if (tab === "type" && promptIndex(chapter) > 0) changeWork(chapter, { prompt: promptIndex(chapter) - 1 });
+  else if (tabs.indexOf(tab) > 0) openTab(tabs[tabs.indexOf(tab) - 1]);
   else if (course.peek().length > 1) showContents();
 }
 
@@ -216,13 +298,22 @@ export function replay(): void {
   if (current !== null) moveToStop(current, stopIndex.peek());
 }
 
-/** Leaves the course for the labs of the simulator. */
-export async function openLabs(): Promise<void> {
+/** Leaves the course for a lab of the simulator, in Details. */
+export async function openLab(name: string): Promise<void> {
   const simulator = runner.peek();
-  const labs = (await simulator?.scenarios())?.filter(({ folder }) => folder === "labs") ?? [];
-  const first = labs.find(({ name }) => name === DEFAULT_LAB) ?? labs.at(0);
-  if (simulator === null || first === undefined) return;
+  const scenarios = (await simulator?.scenarios()) ?? [];
+  const lab = scenarios.find((scenario) => scenario.name === name);
+  if (simulator === null || lab === undefined) return;
 
-  listScenarios(labs);
-  if ((await rerun(simulator, { ...first, seed: currentSeed(), set: [] })) !== null) showDetails();
+  const left = view.peek() === "course" ? "contents" : place.peek();
+  await whenLoaded(simulate(simulator, { name, text: lab.text, seed: currentSeed(), set: [] }), (loaded) => {
+    if ("kind" in loaded) throw new Error(describeFailure(loaded));
+    batch(() => {
+      stopMotion();
+      leftForLab.value = left;
+      listScenarios(scenarios.filter(({ folder }) => folder === "labs"));
+      show(loaded);
+      showDetails();
+    });
+  });
 }

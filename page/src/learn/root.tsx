@@ -1,17 +1,28 @@
-/** The page's root component while it has a run: the course, the lesson view, or Details. */
+/** The page's root component while it has a run: the list of chapters, a tab of a chapter, or Details. */
 
-import { isSession } from "../play/session.ts";
 import { App } from "../view/app.tsx";
-import { run, view } from "../view/state.ts";
-import { currentBreak } from "./break.ts";
-import { BreakView } from "./break-view.tsx";
+import { view } from "../view/state.ts";
+import { CheckView } from "./check-view.tsx";
 import { Contents } from "./contents.tsx";
-import { whyNotDrawn } from "./fit.ts";
+import { Frame } from "./frame.tsx";
 import { StopView } from "./stop-view.tsx";
+import { desk, type Place, place } from "./tabs.ts";
+import { TryView } from "./try-view.tsx";
+import { TypeView } from "./type-view.tsx";
 
 export function Root() {
-  const current = run.value;
   if (view.value === "course") return <Contents />;
-  if (view.value === "details" || current === null || whyNotDrawn(current) !== null) return <App />;
-  return isSession(current) ? <BreakView session={current} current={currentBreak.value} /> : <StopView run={current} />;
+  if (view.value === "details" || place.value === null) return <App />;
+  return (
+    <Frame place={place.value}>
+      <TabView key={place.value.chapter.name} place={place.value} />
+    </Frame>
+  );
+}
+
+function TabView({ place: { chapter, tab, origin } }: { place: Place }) {
+  // A chapter without Watch is here only while its first session starts.
+  if (tab === "watch") return origin !== null && chapter.watch ? <StopView run={origin.run} /> : null;
+  const View = { try: TryView, type: TypeView, check: CheckView }[tab];
+  return desk.value && <View desk={desk.value} />;
 }

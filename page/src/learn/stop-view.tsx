@@ -1,152 +1,93 @@
-/** A stop of a lesson, or of any small run. */
+/** The tab Watch: a stop of a lesson, or of any other run. */
 
+import { label } from "../labels.ts";
 import type { Run } from "../run/run.ts";
-import type { Micros } from "../run/spans.ts";
-import { runner } from "../view/rerun.ts";
-import { startBreak } from "./break.ts";
+import { chapterOf } from "./chapter.ts";
 import { canLoad, course } from "./course.ts";
-import { Flights } from "./flights.tsx";
-import { Frame } from "./frame.tsx";
-import { layoutOf } from "./layout.ts";
-import { shownChange } from "./motion.ts";
-import {
-  choose,
-  done,
-  goBack,
-  goForward,
-  goToStop,
-  nextOf,
-  progressKey,
-  replay,
-  showDetails,
-  stopIndex,
-} from "./navigation.ts";
+import { Dots, NextButton, Panel, Sign } from "./frame.tsx";
+import { MovingScene } from "./moving-scene.tsx";
+import { choose, goBack, goForward, goToStop, nextOf, replay, stopIndex } from "./navigation.ts";
 import { Operator } from "./operator.tsx";
-import { pictureAt } from "./picture.ts";
-import { type Controls, Scene } from "./scene.tsx";
 import { type Question, questionOf, stopsOf, tellsOfLoss } from "./stops.ts";
+import { openTab, tabsOf } from "./tabs.ts";
+import { workOf } from "./work.ts";
 
 export function StopView({ run }: { run: Run }) {
-  const stops = stopsOf(run);
   const index = stopIndex.value;
-  const { at, headline, note, hidden, metric, challenge } = stops[index];
+  const { at, headline, note, hidden, drawn, metric, challenge } = stopsOf(run)[index];
   const question = questionOf(run);
 
-  const tools = (
-    <>
-      <button type="button" onClick={showDetails}>
-        Details
-      </button>
-      <button type="button" onClick={() => startBreak(run, index)}>
-        Break
-      </button>
-    </>
-  );
-  const choices =
-    question?.stop === index ? (
-      <Answers run={run} question={question} />
-    ) : (
-      challenge !== null && (
-        <button type="button" class="main" onClick={() => startBreak(run, index)}>
-          {runner.value === null ? "How do I start?" : "Start the challenge"}
+  const foot = (
+    <div class="choices-row">
+      {question?.stop === index && <Answers run={run} question={question} />}
+      {challenge !== null && tabsOf(chapterOf(run.lab)).includes("check") && (
+        <button type="button" class="main" onClick={() => openTab("check")}>
+          {label("check.start")}
         </button>
-      )
-    );
-
+      )}
+    </div>
+  );
   return (
-    <Frame
-      {...{ lesson: run.lab, headline, note, tools, choices }}
-      isBad={tellsOfLoss(run, index)}
-      footer={<Pager run={run} index={index} />}
-    >
+    <Panel {...{ headline, note, foot }} isBad={tellsOfLoss(run, index)} footer={<Pager run={run} index={index} />}>
       {metric === null ? (
-        <MovingScene run={run} at={at} hidden={hidden} />
+        <MovingScene {...{ run, at, hidden, drawn }} />
       ) : (
         <Operator run={run} metric={metric} until={at} />
       )}
-    </Frame>
-  );
-}
-
-interface MovingSceneProps {
-  readonly run: Run;
-  /** The time that is shown while nothing moves. */
-  readonly at: Micros;
-  readonly hidden: readonly string[];
-  readonly controls?: Controls;
-}
-
-/** Only the flights are drawn anew for each frame. The scene is drawn when its picture changes. */
-export function MovingScene({ run, at, hidden, controls }: MovingSceneProps) {
-  const picture = pictureAt(run, shownChange.value ?? at);
-  return (
-    <Scene
-      picture={picture}
-      isMoving={shownChange.value !== null}
-      layout={layoutOf(run)}
-      hidden={hidden}
-      controls={controls}
-    >
-      <Flights />
-    </Scene>
+    </Panel>
   );
 }
 
 function Answers({ run, question }: { run: Run; question: Question }) {
+  const seen = workOf(chapterOf(run.lab)).answers;
+  const answers = question.answers.filter(({ variant }) => canLoad({ ...run.lab, variant }));
+  if (answers.length === 0) return <p class="soft">{label("course.no_answers")}</p>;
+
   return (
     <>
-      {question.answers.map((answer) => (
+      {answers.map((answer) => (
         <button
           type="button"
           key={answer.variant}
-          class={canLoad({ ...run.lab, variant: answer.variant }) ? "main" : ""}
+          class="main"
+          data-variant={answer.variant}
           onClick={() => choose(run, answer)}
         >
           {answer.text}
-          {done.value.has(progressKey(run.lab.name, answer.variant)) && <span title="seen"> ✓</span>}
+          {seen.includes(answer.variant) && <span title={label("course.seen")}> ✓</span>}
         </button>
       ))}
     </>
   );
 }
 
-/** More dots than this would not fit a phone. */
-const MAX_DOTS = 12;
-
 function Pager({ run, index }: { run: Run; index: number }) {
-  const stops = stopsOf(run);
   const next = nextOf(run, index);
   // The answers are the way on. Only a remote, which has no other button, takes the first.
-  const isQuestion = questionOf(run)?.stop === index;
+  const isQuestion = questionOf(run)?.stop === index && next !== null;
 
   return (
     <>
       <div>
         <button type="button" class="quiet" disabled={index === 0 && course.value.length < 2} onClick={goBack}>
-          ← Back
+          ← {label("course.back")}
         </button>
         <button type="button" class="quiet replay" onClick={replay}>
-          ↻ Again
+          <Sign text="↻ " />
+          {label("course.again")}
         </button>
       </div>
-      <nav class="dots" aria-label="Stops">
-        {stops.length > MAX_DOTS
-          ? `${index + 1} of ${stops.length}`
-          : stops.map((stop, dot) => (
-              <button
-                type="button"
-                key={dot}
-                aria-label={`Stop ${dot + 1}: ${stop.headline}`}
-                aria-current={dot === index ? "step" : undefined}
-                data-seen={dot <= index}
-                onClick={() => goToStop(run, dot)}
-              />
-            ))}
-      </nav>
+      <Dots
+        headlines={stopsOf(run).map(({ headline }) => headline)}
+        index={index}
+        onChoose={(dot) => goToStop(run, dot)}
+      />
       <div>
-        <button type="button" class="quiet next" disabled={next === null || isQuestion} onClick={goForward}>
-          {isQuestion ? "Choose an answer" : `${next?.label ?? "Next"} →`}
-        </button>
+        {isQuestion ? (
+          <span class="choose">{label("course.choose")}</span>
+        ) : (
+          <NextButton next={next && { ...next, go: goForward }} />
+        )}
       </div>
     </>
   );

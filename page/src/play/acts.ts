@@ -5,8 +5,7 @@ import type { Run } from "../run/run.ts";
 import { actionOf } from "../scenario/actions.ts";
 import { branch, runner } from "../view/rerun.ts";
 import { run } from "../view/state.ts";
-import { perform } from "./clock.ts";
-import { isSession } from "./session.ts";
+import { sessionOf } from "./session.ts";
 
 /** What can be done to a command that runs in the background. It has no host of its own, and no second start. */
 const ACTS_ON_COMMANDS: readonly Act["kind"][] = ["kill", "stop", "pause", "resume"];
@@ -17,7 +16,7 @@ export function actsOf(shown: Run): { onAct?: (act: Act) => void; can?: (act: Ac
   const hosts = new Set([...shown.nodes, ...shown.clients].map(({ name }) => name));
   const hasHost = (name: string) => hosts.has(name);
   return {
-    onAct: (act) => (isSession(shown) ? perform(act) : branch(shown, actionOf(act))),
+    onAct: (act) => sessionOf(shown)?.perform([act]) ?? branch(shown, actionOf(act)),
     can: (act) =>
       hasHost(act.target) ? act.kind !== "cut" || hasHost(act.other) : ACTS_ON_COMMANDS.includes(act.kind),
   };

@@ -1,14 +1,12 @@
 /** Sends requests to `highwater ui`, and repeats them until it can be reached. */
 
 import { signal } from "@preact/signals";
+import { label } from "../labels.ts";
 import { request } from "../server.ts";
 import { STOPPED, type Transport } from "./runner.ts";
 
 /** What keeps the page from its server, as a sentence; "" while it is connected. */
 export const connectionProblem = signal("");
-
-const LOST = "The connection to highwater ui is lost. The page keeps trying, and nothing that you did is lost.";
-const NO_TOKEN = "The page has no valid token. Open the address that highwater ui has printed, here or in another tab.";
 
 const RETRY_MS = 500;
 const PING_MS = 2000;
@@ -53,13 +51,13 @@ async function post(call: string, body: object, signal?: AbortSignal): Promise<s
   try {
     const response = await request(`/v1/${call}`, { method: "POST", body: JSON.stringify(body), signal });
     const text = await response.text();
-    report(response.status === 401 ? NO_TOKEN : "");
+    report(response.status === 401 ? label("course.no_token") : "");
     if (response.ok) return text;
     if (response.status === 401 || response.status === 503) return null;
     const { message } = (JSON.parse(text) as { error: { message: string } }).error;
     return JSON.stringify({ refused: { text: message, shown: `error: ${message}` } });
   } catch {
-    if (signal?.aborted !== true) report(LOST);
+    if (signal?.aborted !== true) report(label("course.connection_lost"));
     return null;
   }
 }

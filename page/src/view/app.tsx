@@ -1,10 +1,11 @@
 /** The detailed view of a run: fills the slots of the screen. */
 
-import { LessonViewButton, WhyDetails } from "../learn/entrance.tsx";
+import { LessonViewButton } from "../learn/entrance.tsx";
+import { openFreePlay } from "../learn/tabs.ts";
 import { cardIndex, offersLesson, toggleLesson } from "../lesson/lesson.tsx";
 import { FileButton } from "../lesson/marking.tsx";
 import { Share } from "../lesson/share.tsx";
-import { FREE_PLAY, isSession, openFreePlay } from "../play/session.ts";
+import { FREE_PLAY } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
 import { nodesOf } from "../run/kafka.ts";
 import { hasFailed, type Run } from "../run/run.ts";
@@ -23,6 +24,7 @@ import { exportSvg } from "./svg.ts";
 import { tabsOf } from "./tabs.tsx";
 import { Timeline } from "./timeline.tsx";
 import { WhatIfBanner } from "./what-if-banner.tsx";
+import { offersWhatIf } from "./what-if-file.tsx";
 
 export function App() {
   const [current, subject] = [run.value, currentSubject.value];
@@ -35,7 +37,6 @@ export function App() {
       banner={
         <>
           <SharedRunStatus />
-          <WhyDetails run={current} />
           <WhatIfBanner run={current} />
           {current.lab.name.startsWith(FREE_PLAY) && <Losses run={current} />}
         </>
@@ -67,11 +68,13 @@ function Tools({ run }: { run: Run }) {
       {run.film.kafka !== undefined && <span>{nodesOf(run)}</span>}
       <span class="soft desktop-only">seed {run.lab.seed}</span>
       <LessonViewButton run={run} />
-      <button type="button" class="main" onClick={() => showTab("what-if")}>
-        Break something
-      </button>
+      {offersWhatIf() && (
+        <button type="button" class="main" onClick={() => showTab("what-if")}>
+          Break something
+        </button>
+      )}
       {runner.value !== null && (
-        <button type="button" aria-pressed={isSession(run)} onClick={() => openFreePlay()}>
+        <button type="button" onClick={() => openFreePlay()}>
           Free play
         </button>
       )}

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { ClusterLegend } from "../cluster/legend.tsx";
 import { Cross, PauseMark } from "../picture/marks.tsx";
+import { offersWhatIf } from "./what-if-file.tsx";
 
 const TERMS: readonly (readonly [string, string])[] = [
   ["leader", "The replica that takes the writes of a partition. The other replicas copy from it."],
@@ -114,7 +115,7 @@ export function Keys() {
     <section class="help keys" aria-label="Keys">
       <h2>Keys, also those of a presenter remote</h2>
       <dl class="pairs">
-        {KEYS.map(([keys, action]) => (
+        {KEYS.filter(([[key]]) => key !== "W" || offersWhatIf()).map(([keys, action]) => (
           <div key={action}>
             <dt>
               {keys.map((key) => (

@@ -17,6 +17,7 @@ import {
   toggleProjector,
   view,
 } from "./state.ts";
+import { offersWhatIf } from "./what-if-file.tsx";
 
 /** True if a click put the focus where it is. Space then plays, instead of pressing the clicked control again. */
 let focusedByPointer = false;
@@ -38,6 +39,7 @@ export function listenToKeys(): void {
 function belongsToControl({ key, target }: KeyboardEvent): boolean {
   if (!(target instanceof Element) || ["PageUp", "PageDown", "F5"].includes(key)) return false;
   if (target.matches("textarea, input:not([type=range], [type=checkbox], [type=radio], [type=file])")) return true;
+  if (target.matches(".learn :is(select, pre)")) return true;
   if (key === " ") return !focusedByPointer && target.matches("button, summary, a, select, input:not([type=range])");
   if (key.startsWith("Arrow") && target.matches("[type=radio]")) return !focusedByPointer;
   if (key === "ArrowUp" || key === "ArrowDown") return !focusedByPointer && target.matches("select, .panel, .scroll");
@@ -74,7 +76,7 @@ function detailsActions(shiftKey: boolean): Record<string, () => void> {
     b: cover,
     ".": cover,
     l: toggleLesson,
-    w: () => showTab("what-if"),
+    ...(offersWhatIf() ? { w: () => showTab("what-if") } : {}),
     p: toggleProjector,
     f: toggleFullScreen,
     "?": () => showTab(openTab.value === "legend" ? "why" : "legend"),

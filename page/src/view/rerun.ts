@@ -3,8 +3,9 @@
 import { batch, signal } from "@preact/signals";
 import { shorten } from "../cluster/text.ts";
 import { readFilmText } from "../film/read.ts";
+import { openFreePlay } from "../learn/tabs.ts";
 import { commandToRepeat } from "../lesson/homework.ts";
-import { FREE_PLAY, isSession, openFreePlay } from "../play/session.ts";
+import { FREE_PLAY, isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import type { BuiltInScenario, Failure, Request, Runner } from "../runner/runner.ts";
@@ -80,9 +81,11 @@ export function branch(from: Run, action: WhatIfAction): Promise<void> {
   return change(from, { name: from.lab.name, seed: from.lab.seed, set: [], text: formatScenario(scenario) }, at);
 }
 
+export const hidesPasswords = ({ text }: { text: string }) => text.includes("[hidden]");
+
 /** True, and says so, for a recording whose scenario would run with all passwords alike. */
 export function lacksPasswords({ lab }: Run): boolean {
-  if (!(lab.changedText ?? lab.text).includes("[hidden]")) return false;
+  if (!hidesPasswords({ text: lab.changedText ?? lab.text })) return false;
   const text = "A recording holds no passwords, so it cannot be changed. Choose its lab or file in the tab Scenario.";
   runError.value = { kind: "refused", error: { text, shown: text } };
   return true;
@@ -119,7 +122,7 @@ export async function runFirst(simulator: Runner, link: URLSearchParams): Promis
 /** Runs the linked scenario unless it is already shown. */
 export async function runLinked(simulator: Runner, link: URLSearchParams): Promise<void> {
   if (!link.has("lab")) return;
-  if (link.get("lab") === FREE_PLAY && !link.has("text")) return openFreePlay(seedOf(link));
+  if (link.get("lab") === FREE_PLAY && !link.has("text")) return openFreePlay(seedOf(link), link);
   const shown = run.peek();
   const linked = { name: link.get("lab") ?? "", seed: link.get("seed") ?? "7", set: link.getAll("set") };
   const variant = link.has("variant") ? { variant: link.get("variant") ?? "" } : {};

@@ -19,7 +19,7 @@ import { firstDifference } from "../scenario/difference.ts";
 import { openTab, projectorDetails } from "./side-pane.tsx";
 import { AUTOMATIC } from "./speeds.ts";
 
-/** The list of lessons, the lesson view, or the detailed view. */
+/** The list of chapters, a tab of a chapter, or the detailed view. */
 export const view = signal<"course" | "lesson" | "details">("details");
 export const run = signal<Run | null>(null);
 /** The previous run, shown for comparison. */
@@ -132,20 +132,25 @@ export function currentSeed(): string {
   return run.peek()?.lab.seed ?? "7";
 }
 
+/** Returns the parameters with which a page that has a simulator reproduces a run, at a moment. */
+export function linkTo(linked: Run, at: Micros): URLSearchParams {
+  const { name, seed, variant, settings } = linked.lab;
+  const parts = new URLSearchParams({ t: String(at / 1e6), lab: name, seed });
+  if (variant !== null) parts.set("variant", variant);
+  for (const setting of settings) parts.append("set", setting);
+  const text = customScenarios.get(linked);
+  if (text !== undefined) parts.set("text", text);
+  return parts;
+}
+
 /** URL fragment that restores the current view. */
 export const link = computed(() => {
   if (view.value === "course") return "view=course";
   const current = run.value;
   const subject = currentSubject.value;
   if (current === null || subject === null) return "";
-  const parts = new URLSearchParams({ t: String(time.value / 1e6), show: subjectKey(current, subject) });
-  // These parameters let a page with a simulator reproduce the run.
-  parts.set("lab", current.lab.name);
-  parts.set("seed", current.lab.seed);
-  if (current.lab.variant !== null) parts.set("variant", current.lab.variant);
-  for (const setting of current.lab.settings) parts.append("set", setting);
-  const text = customScenarios.get(current);
-  if (text !== undefined) parts.set("text", text);
+  const [moment, ...rest] = linkTo(current, time.value);
+  const parts = new URLSearchParams([moment, ["show", subjectKey(current, subject)], ...rest]);
   if (followedName.value !== "") parts.set("follow", followedName.value);
   if (view.value === "lesson") parts.set("view", "lesson");
   return parts.toString();

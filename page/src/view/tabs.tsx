@@ -15,7 +15,7 @@ import type { Tab } from "./side-pane.tsx";
 import { currentSubject, followedMessage } from "./state.ts";
 import { Tables } from "./tables.tsx";
 import { WhatIf } from "./what-if.tsx";
-import { hasProgram, WhatIfAsFile } from "./what-if-file.tsx";
+import { hasProgram, offersWhatIf, WhatIfAsFile } from "./what-if-file.tsx";
 
 export function tabsOf(run: Run): Tab[] {
   const hasSimulator = runner.value !== null;
@@ -30,7 +30,7 @@ export function tabsOf(run: Run): Tab[] {
       wide: true,
       content: <ProgramOutput run={run} output={run.film.output} />,
     },
-    {
+    offersWhatIf() && {
       id: "what-if",
       label: "What if",
       content: hasSimulator && !hasProgram(run) ? <WhatIf run={run} /> : <WhatIfAsFile run={run} />,

@@ -1,6 +1,7 @@
 /** Writes the view to the page's URL, so that a reload or a copied address shows the same moment. */
 
 import { effect } from "@preact/signals";
+import { desk, linkToDesk } from "../learn/tabs.ts";
 import { isSession } from "../play/session.ts";
 import { currentSubject, followedName, link, run, time, view } from "./state.ts";
 
@@ -17,11 +18,12 @@ export function syncUrl(): void {
 
 /** Writes the view to the URL at once. */
 export function writeUrl(): void {
-  // A reload cannot restore Break, so the URL keeps the stop at which it began.
-  if (view.value === "lesson" && run.value !== null && isSession(run.value)) return;
+  // In Details, the address of a session holds its scenario, as soon as that is known.
+  const isTab = view.value === "lesson" || (view.value === "details" && run.value?.digest === "");
+  const fragment = isTab && isSession(run.value) && desk.value !== null ? linkToDesk(desk.value) : link.value;
 
   // The browser's Back button leads from a lesson to the list.
   const leavesList = location.hash === "#view=course" && view.value !== "course";
-  if (leavesList) history.pushState(null, "", `#${link.value}`);
-  else history.replaceState(null, "", `#${link.value}`);
+  if (leavesList) history.pushState(null, "", `#${fragment}`);
+  else history.replaceState(null, "", `#${fragment}`);
 }

@@ -1,16 +1,23 @@
 /** The tab "What if" of a run that the page cannot simulate. It saves the changed scenario for the command line. */
 
 import { useState } from "preact/hooks";
+import { course } from "../learn/course.ts";
 import { kafkaOption } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { createBranch, type WhatIfAction } from "../scenario/branch.ts";
 import { formatScenario } from "../scenario/format.ts";
+import { runner } from "./rerun.ts";
 import { save } from "./save.ts";
 import { time } from "./state.ts";
 import { Actions } from "./what-if.tsx";
 
 export function hasProgram(run: Run): boolean {
   return run.film.clients.some(({ kind }) => kind === "program");
+}
+
+/** The students who get a course without the simulator have no `highwater` either, which could run a changed scenario. */
+export function offersWhatIf(): boolean {
+  return runner.value !== null || course.value.length === 0;
 }
 
 export function WhatIfAsFile({ run }: { run: Run }) {

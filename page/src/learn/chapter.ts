@@ -1,0 +1,141 @@
+/** Reads the tabs of a chapter from its scenario file. The simulator has checked the file. */
+
+import type { Wording } from "../labels.ts";
+import type { Rules } from "../play/offers.ts";
+import { fieldsOf } from "../play/starts.ts";
+import { expandSteps, isJsonObject, type Json, readScenario, type Step, stepsIn } from "../scenario/scenario.ts";
+
+export const TABS = ["watch", "try", "type", "check"] as const;
+export type ChapterTab = (typeof TABS)[number];
+
+/** The keys that a message can get in a chapter whose steps use none. */
+const SAMPLE_KEYS = ["ann", "ben"];
+
+/** A headline and the text below it. Either is "" if the author has written none. */
+interface Words {
+  readonly show: string;
+  readonly note: string;
+}
+
+export interface Prompt extends Words {
+  readonly type: string;
+  readonly prints: readonly string[];
+}
+
+interface Playable extends Words {
+  /** Null for all. */
+  readonly controls: readonly string[] | null;
+}
+
+export interface Task extends Playable {
+  readonly hint: string;
+  readonly maxFaults: number | null;
+}
+
+export interface Chapter extends Wording {
+  readonly name: string;
+  readonly title: string;
+  readonly about: string;
+  readonly text: string;
+  /** False for a scenario that has neither stops nor tabs of its own, such as a lab. */
+  readonly isWritten: boolean;
+  /** A tab that the chapter lacks is false or null. */
+  readonly watch: boolean;
+  readonly try: Playable | null;
+  readonly type: readonly Prompt[] | null;
+  readonly check: Task | null;
+  /** True if its only stop sets a challenge, so that there is nothing to learn without the simulator. */
+  readonly isBareChallenge: boolean;
+  readonly labs: readonly string[];
+  /** The names of the exercises and challenges that this chapter stands for. */
+  readonly replaces: readonly string[];
+  /** The keys of its messages. */
+  readonly keys: readonly string[];
+  /** The parts of the picture that some stop asks for. */
+  readonly drawn: readonly string[];
+}
+
+const chapters = new Map<string, Chapter>();
+
+/** Returns the same object for the same file. */
+export function chapterOf({ name, text }: { name: string; text: string }): Chapter {
+  const known = chapters.get(name);
+  const chapter = known?.text === text ? known : readChapter(name, text);
+  chapters.set(name, chapter);
+  return chapter;
+}
+
+function readChapter(name: string, text: string): Chapter {
+  const file = readScenario(text || "{}");
+  const tabs = fieldsOf(file.chapter);
+  const flat = (steps: Json | undefined) => expandSteps(stepsIn(steps)).map(({ step }) => step);
+  const stops = flat(file.steps).filter((step) => "show" in step);
+  const answers = Object.values(fieldsOf(file.variants)).map((variant) => fieldsOf(variant).then);
+  const steps = [file.steps, ...answers, fieldsOf(tabs.check).steps].flatMap(flat);
+
+  const challenge = steps.find((step) => "challenge" in step);
+  const task = isJsonObject(tabs.check) ? tabs.check : challenge && { ...challenge, ...fieldsOf(challenge.challenge) };
+  const keys = [...new Set(steps.flatMap((step) => ("send" in step ? texts(step.key) : [])))];
+
+  return {
+    name,
+    text,
+    title: String(file.title ?? name),
+    about: String(file.about ?? ""),
+    language: file.language as Wording["language"],
+    labels: file.labels as Wording["labels"],
+    isWritten: stops.length > 0 || "chapter" in file,
+    watch: stops.length > 0 || !("chapter" in file),
+    try: tabs.try === false ? null : playable(fieldsOf(tabs.try)),
+    type: isJsonObject(tabs.type) ? stepsIn(tabs.type.prompts).map(prompt) : null,
+    check: task ? taskOf(task) : null,
+    isBareChallenge: stops.length === 1 && "challenge" in stops[0],
+    labs: texts(tabs.labs),
+    replaces: texts(tabs.replaces),
+    keys: keys.length > 0 ? keys : SAMPLE_KEYS,
+    drawn: [...new Set(steps.flatMap((step) => texts(step.draw)))],
+  };
+}
+
+const texts = (list: Json | undefined): string[] => [list ?? []].flat().map(String);
+const words = ({ show = "", note = "" }: Step): Words => ({ show: String(show), note: String(note) });
+
+function playable(fields: Step): Playable {
+  return { ...words(fields), controls: "controls" in fields ? texts(fields.controls) : null };
+}
+
+function prompt(fields: Step): Prompt {
+  return { ...words(fields), type: texts(fields.type).join("\n"), prints: texts(fields.prints) };
+}
+
+function taskOf(fields: Step): Task {
+  const maxFaults = typeof fields.max_faults === "number" ? fields.max_faults : null;
+  return { ...playable(fields), hint: String(fields.hint ?? ""), maxFaults };
+}
+
+/** In Check, `controls` are the rules of the task. Elsewhere, they only choose what is up front. */
+export function rulesOf(chapter: Chapter, tab: ChapterTab): Rules {
+  const controls = (tab === "check" ? chapter.check : chapter.try)?.controls;
+  const isListed = (control: string) => controls?.includes(control) ?? true;
+  return { offers: tab === "check" ? isListed : () => true, upFront: isListed };
+}
+
+/** True if a student has typed the command of a prompt, or another one that prints what the prompt asks for. */
+export function answersPrompt({ type, prints }: Prompt, typed: string, output: string): boolean {
+  const squeezed = (text: string) => text.replace(/(\\\n|\s)+/g, " ").trim();
+  if (type !== "" && squeezed(typed).includes(squeezed(type))) return true;
+
+  // The output begins with the echo of the command.
+  const printed = output.replace(typed, "");
+  const isPrinted = (pattern: string) => {
+    const expression = /^\/(.+)\/$/s.exec(pattern)?.[1];
+    if (expression === undefined) return squeezed(printed).includes(squeezed(pattern));
+    try {
+      return new RegExp(expression, "m").test(printed);
+    } catch {
+      // JavaScript lacks some of the syntax of Rust's regular expressions.
+      return false;
+    }
+  };
+  return prints.length > 0 && prints.every(isPrinted);
+}

@@ -1,0 +1,247 @@
+/**
+ * Opens the tabs of a chapter, and gives Try, Type and Check their sessions.
+ *
+ * Each start has a slot of its own: a stop of Watch, Type, Check, and a cluster that the student has chosen. So no
+ * change of tab or stop discards work. Only "Start again" does.
+ */
+
+import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import { label } from "../labels.ts";
+import type { Start } from "../play/connection.ts";
+import { describeError, FREE_PLAY, Session, sessionOf, type Turn } from "../play/session.ts";
+import { PLAIN_SCENARIO, startAt } from "../play/starts.ts";
+import type { Run } from "../run/run.ts";
+import { hidesPasswords, lacksPasswords, runner } from "../view/rerun.ts";
+import { revealTab } from "../view/side-pane.tsx";
+import { currentSeed, linkTo, run, time, view } from "../view/state.ts";
+import { writeUrl } from "../view/url.ts";
+import { answersPrompt, type Chapter, type ChapterTab, chapterOf, TABS } from "./chapter.ts";
+import { play, stopMotion } from "./motion.ts";
+import { hasChosenStop, isLoading, problem, showStop, stopIndex, whenLoaded } from "./navigation.ts";
+import { stopsOf } from "./stops.ts";
+import { changeWork, forgetWork, setFinished, workOf } from "./work.ts";
+
+/** Where in a chapter the student is. */
+export interface Place {
+  readonly chapter: Chapter;
+  readonly seed: string;
+  readonly tab: ChapterTab;
+  /** The run and the stop of Watch. Free play has none. */
+  readonly origin: { readonly run: Run; readonly stop: number } | null;
+}
+
+/** A place with a session. */
+export interface Desk extends Place {
+  readonly slot: string;
+  readonly session: Session;
+}
+
+/** The slot of a start that the chapter does not have: another shape, or a run that was continued in Details. */
+const CHOSEN = "chosen";
+
+/** The last session that was shown. */
+export const desk = signal<Desk | null>(null);
+
+export const place = computed((): Place | null => {
+  const shown = run.value;
+  if (shown === null) return null;
+  if (sessionOf(shown) !== undefined) return desk.value;
+  return {
+    chapter: chapterOf(shown.lab),
+    seed: shown.lab.seed,
+    tab: "watch",
+    origin: { run: shown, stop: stopIndex.value },
+  };
+});
+
+/** Returns the tabs of a chapter that work in this page. */
+export function tabsOf(chapter: Chapter): ChapterTab[] {
+  const canPlay = runner.value !== null && !hidesPasswords(chapter);
+  return TABS.filter((tab) => chapter[tab] && (tab === "watch" || canPlay));
+}
+
+/** Returns the slot of the start that belongs to a tab. */
+export function ownSlot({ tab, origin, seed }: Place): string {
+  return tab === "try" && origin !== null ? `${origin.run.digest}-${origin.stop}` : `${tab}-${seed}`;
+}
+
+function ownStart({ chapter: { name, text, watch }, tab, origin, seed }: Place): Start {
+  // A lab sheet creates its own topics, so the shell of free play begins with an idle cluster.
+  if (origin === null) return tab === "try" ? { seed, text: JSON.stringify(PLAIN_SCENARIO) } : { seed };
+  if (tab === "type" || tab === "check") return { seed, text, tab, name };
+  return startAt(origin.run, watch ? stopsOf(origin.run)[origin.stop].at : origin.run.end);
+}
+
+/** Opens a tab of the chapter on the screen. Try and Type go on with the session that the student has worked in. */
+export async function openTab(tab: ChapterTab): Promise<void> {
+  const here = place.peek();
+  if (here === null || (here.tab === tab && !isLoading.peek())) return;
+  const followsWatch = tab === "try" && here.tab === "watch" && hasChosenStop.peek();
+  await enter({ ...here, tab }, tab === "check" || followsWatch ? null : workOf(here.chapter).shared);
+}
+
+/** Opens a tab with the session of a slot. Without work in that slot, the tab has its own start. */
+export async function enter(wanted: Place, slot: string | null = null): Promise<void> {
+  const { chapter, tab, origin } = wanted;
+  if (!tabsOf(chapter).includes(tab)) return;
+  if (tab === "watch") {
+    if (origin !== null) showStop(origin.run, origin.stop);
+    hasChosenStop.value = false;
+    return;
+  }
+
+  const start = slot === null || tab === "check" ? undefined : workOf(chapter).sessions[slot]?.start;
+  if (slot === null || slot === ownSlot(wanted) || start === undefined)
+    await sitDown(wanted, ownSlot(wanted), ownStart(wanted), "lesson");
+  else await sitDown(wanted, slot, start, "lesson");
+}
+
+/** The sessions that were opened since the page was loaded. */
+const sessions = new Map<string, Session>();
+
+/** Shows the session of a slot. With `isFresh`, a new session replaces the work in the slot, if it can start. */
+async function sitDown(
+  wanted: Place,
+  slot: string,
+  start: Start,
+  shownIn: typeof view.value,
+  isFresh = false,
+): Promise<void> {
+  const simulator = runner.peek();
+  if (simulator === null) return;
+  const { chapter } = wanted;
+  const key = JSON.stringify([chapter.name, slot]);
+  const inputs = isFresh ? [] : (workOf(chapter).sessions[slot]?.inputs ?? []);
+  const known = sessions.get(key);
+  const isCurrent = JSON.stringify([known?.start, known?.inputs.peek()]) === JSON.stringify([start, inputs]);
+
+  let notice = "";
+  const open = () =>
+    Session.open(simulator, start, inputs).catch((error: unknown) => {
+      if (inputs.length === 0) throw error;
+      notice = label("course.not_restored", { reason: describeError(error) });
+      return Session.open(simulator, start, []);
+    });
+
+  await whenLoaded(known !== undefined && isCurrent ? known : open(), (session) => {
+    const opened = { ...wanted, slot, session };
+    sessions.set(key, session);
+    batch(() => {
+      stopMotion();
+      problem.value = notice;
+      desk.value = opened;
+      session.show();
+      view.value = shownIn;
+      if (notice === "") store(opened);
+    });
+    if (session !== known) follow(opened, () => sessions.get(key) === session);
+    writeUrl();
+  });
+}
+
+/** Stores a session after each change, and lets the picture move after each turn. */
+function follow(opened: Desk, isInSlot: () => boolean): void {
+  const { session } = opened;
+  effect(() => {
+    session.marks.value;
+    if (session.inputs.value.length > 0 && isInSlot()) untracked(() => store(opened));
+  });
+  session.turn.subscribe((turn) => {
+    const here = desk.peek();
+    if (turn === null || here === null || sessionOf(run.peek()) !== session || view.peek() !== "lesson") return;
+    const state = session.state.peek();
+    if (state.end > turn.since && session.pace.peek() === null) play(state, turn.since, state.end, "quick");
+    else stopMotion();
+
+    if (here.tab === "try") setFinished(here.chapter, "try");
+    if (here.tab === "type") tickPrompt(here.chapter, turn);
+  });
+}
+
+function store({ chapter, slot, session }: Desk): void {
+  const inputs = session.inputs.peek();
+  const marks = session.marks.peek();
+  const isTouched = inputs.length > 0 || slot === CHOSEN;
+  const { sessions } = workOf(chapter);
+
+  if (marks === null) {
+    const saved = isTouched ? { start: session.start, inputs } : undefined;
+    changeWork(chapter, { sessions: { ...sessions, [slot]: saved }, shared: slot });
+  } else {
+    changeWork(chapter, { sessions: { ...sessions, [slot]: { inputs } }, attempt: marks.attempt });
+    setFinished(chapter, "check", marks.solved);
+  }
+}
+
+/** Ticks the prompt that a command answers: the one on the screen, or the next one if the student is ahead. */
+function tickPrompt(chapter: Chapter, { inputs: [input], output }: Turn): void {
+  const prompts = chapter.type ?? [];
+  const work = workOf(chapter);
+  const prompt = work.typed.includes(work.prompt) ? work.prompt + 1 : work.prompt;
+  if (input.kind !== "lines") return;
+
+  if (prompt < prompts.length && answersPrompt(prompts[prompt], input.text, output)) {
+    changeWork(chapter, { prompt, typed: [...new Set([...work.typed, prompt])] });
+  }
+  const { typed } = workOf(chapter);
+  if (prompts.every(({ type }, index) => type === "" || typed.includes(index))) setFinished(chapter, "type");
+}
+
+export async function startAgain(): Promise<void> {
+  const here = desk.peek();
+  if (here === null) return;
+  if (here.tab === "type") changeWork(here.chapter, { prompt: 0, typed: [] });
+  await sitDown(here, here.slot, here.session.start, view.peek(), true);
+}
+
+export async function reshape(start: Start): Promise<void> {
+  const here = desk.peek();
+  if (here !== null) await sitDown(here, CHOSEN, start, view.peek(), true);
+}
+
+export function hasChosenCluster({ slot }: Desk): boolean {
+  return slot === CHOSEN;
+}
+
+/** Removes all work from this browser, for the next student at the same computer. */
+export function forgetAll(chapters: readonly Chapter[]): void {
+  sessions.clear();
+  for (const chapter of [...chapters, freePlay("try").chapter]) forgetWork(chapter);
+}
+
+/** Free play is a chapter that has only Try and Type. */
+function freePlay(tab: ChapterTab, seed = currentSeed()): Place {
+  const controls = ["kill", "stop", "power", "pause", "cut", "acks", "elect", "cluster"];
+  const text = JSON.stringify({ chapter: { try: { controls }, type: {} } });
+  return { chapter: chapterOf({ name: FREE_PLAY, text }), seed, tab, origin: null };
+}
+
+export async function openFreePlay(seed = currentSeed(), link = new URLSearchParams()): Promise<void> {
+  const wanted = freePlay(link.get("tab") === "type" ? "type" : "try", seed);
+  // Details shows a failure to start in this tab.
+  revealTab("shell");
+  await enter(wanted, link.has("tab") || link.has("seed") ? link.get("work") : workOf(wanted.chapter).shared);
+}
+
+/** Starts free play in Details, from the playhead of a run. */
+export async function continueRun(from: Run): Promise<void> {
+  if (!lacksPasswords(from)) await sitDown(freePlay("try"), CHOSEN, startAt(from, time.peek()), "details", true);
+}
+
+export async function startIdle(): Promise<void> {
+  const wanted = freePlay("type");
+  await sitDown(wanted, ownSlot(wanted), ownStart(wanted), "details", true);
+}
+
+/** Returns the URL fragment of a tab. It names the start of the session, and the browser's storage has the rest. */
+export function linkToDesk(here: Desk): string {
+  const { origin, seed, tab, slot } = here;
+  const link =
+    origin === null
+      ? new URLSearchParams({ lab: FREE_PLAY, seed })
+      : linkTo(origin.run, stopsOf(origin.run)[origin.stop].at);
+  link.set("view", "lesson");
+  link.set("tab", tab);
+  if (slot !== ownSlot(here)) link.set("work", slot);
+  return link.toString();
+}

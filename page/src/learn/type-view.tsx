@@ -1,0 +1,79 @@
+/** The tab Type: the shell under the picture, led by the chapter's prompts. */
+
+import { useState } from "preact/hooks";
+import { label } from "../labels.ts";
+import type { Session } from "../play/session.ts";
+import { insertCommand, Terminal, TerminalKey } from "../play/terminal.tsx";
+import { Dots, NextButton, Panel, Sign } from "./frame.tsx";
+import { afterPrompt, promptIndex } from "./navigation.ts";
+import { type Desk, ownSlot } from "./tabs.ts";
+import { answerOf, RestartButtons, SessionScene } from "./try-view.tsx";
+import { changeWork, workOf } from "./work.ts";
+
+export function TypeView({ desk }: { desk: Desk }) {
+  const { chapter, session } = desk;
+  const prompts = chapter.type ?? [];
+  const index = promptIndex(chapter);
+  const prompt = prompts.at(index);
+  const isDone = workOf(chapter).typed.includes(index);
+  const words = prompt
+    ? { headline: prompt.show, note: prompt.note }
+    : (answerOf(session) ?? { headline: label("type.invitation"), note: label("type.note") });
+
+  const foot = (
+    <>
+      {prompt?.type && <Suggestion command={prompt.type} isDone={isDone} />}
+      <CourseTerminal session={session} />
+    </>
+  );
+  const footer = (
+    <>
+      <div>
+        <RestartButtons desk={desk} />
+      </div>
+      <Dots
+        headlines={prompts.map(({ show }) => show)}
+        index={index}
+        onChoose={(prompt) => changeWork(chapter, { prompt })}
+      />
+      <div>
+        <NextButton next={afterPrompt(desk)} isDue={isDone} />
+      </div>
+    </>
+  );
+  const warning = prompt && desk.slot !== ownSlot(desk) ? label("type.other_cluster") : "";
+  return (
+    <Panel {...words} refusal={session.refusal.value || warning} foot={foot} footer={footer}>
+      <SessionScene desk={desk} />
+    </Panel>
+  );
+}
+
+function Suggestion({ command, isDone }: { command: string; isDone: boolean }) {
+  return (
+    <div class="suggestion">
+      <button type="button" data-control="insert" onClick={() => insertCommand(command)}>
+        <strong>{label("type.insert")}</strong> <code>{command}</code>
+      </button>
+      <span role="status" class="met">
+        {isDone && <Sign text="✓ " />}
+        {isDone && label("type.done")}
+      </span>
+    </div>
+  );
+}
+
+export function CourseTerminal({ session }: { session: Session }) {
+  const [isLarge, setLarge] = useState(false);
+  return (
+    <div class="course-terminal" data-large={isLarge || session.editing.value !== null}>
+      <Terminal session={session} greeting={label("type.greeting")}>
+        <TerminalKey
+          name={isLarge ? "smaller" : "larger"}
+          sign={isLarge ? "▼" : "▲"}
+          onClick={() => setLarge(!isLarge)}
+        />
+      </Terminal>
+    </div>
+  );
+}
