@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { readFilmText } from "../src/film/read.ts";
 import { buildCards } from "../src/lesson/cards.ts";
-import { readHomework, writeHomework } from "../src/lesson/homework.ts";
+import { readSavedRun, writeSavedRun } from "../src/lesson/homework.ts";
 import type { Run } from "../src/run/run.ts";
 import { choicesFor } from "../src/scenario/actions.ts";
 import { createBranch, whatIfLabels } from "../src/scenario/branch.ts";
@@ -189,17 +189,15 @@ test("asks for the member count of a group with several consumers", () => {
   );
 });
 
-test("homework records seed, digest and answers, and remains a valid scenario", () => {
-  const answers = [{ question: "Who leads?", guess: "broker-3\n*/" }];
-  const { file, text } = writeHomework(killed, answers);
-  const read = readHomework("kill-broker-1-homework (2).json", text);
+test("a saved run records seed and digest, and remains a valid scenario", () => {
+  const { file, text } = writeSavedRun(killed);
+  const read = readSavedRun("week 3.json", text.replaceAll("\n", "\r\n"));
   assert.equal(file, "kill-broker-1-homework.json");
   assert.deepEqual([read.name, read.seed, read.digest], ["kill-broker-1", "7", killed.digest]);
-  assert.deepEqual(read.answers, ["Who leads? broker-3 */"]);
   assert.deepEqual(readScenario(text), readScenario(killed.lab.text));
-  const resaved = writeHomework({ ...killed, lab: { ...killed.lab, text } }, []);
+  const resaved = writeSavedRun({ ...killed, lab: { ...killed.lab, text } });
   assert.equal(resaved.text.match(/digest/g)?.length, 1);
-  assert.equal(readHomework("mine.json", '{"steps": []}').digest, null);
+  assert.equal(readSavedRun("mine.json", '{"steps": []}').digest, null);
 });
 
 test("a branch keeps the name of an intercept", () => {

@@ -1,10 +1,10 @@
 /** Tests of lesson mode. */
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { launch, loadFilm, pageWith, reopen, seriousViolations } from "./browser.ts";
+import { grade } from "./grade.ts";
 import { closeSimulator, digest as digestInFooter, openSimulator } from "./simulator.ts";
 
 let browser: Browser;
@@ -43,36 +43,7 @@ test("a lesson can be answered with presenter keys and saved as homework", async
     page.waitForEvent("download"),
     page.getByRole("button", { name: "hand it in" }).press("Enter"),
   ]);
-  const text = readFileSync(await saved.path(), "utf8");
-  assert.match(text, /^\/\/ highwater run kill-broker-1-homework\.json --seed 7\n\/\/ digest b3[0-9a-f]{32}\n/);
-  assert.match(text, /\/\/ answer: Who leads purchases-0 next\? broker-3\n/);
-  assert.deepEqual(problems, []);
-});
-
-test("the teacher's page works out the marks, whatever the file claims", async () => {
-  const { page, problems } = await reopen(browser, url);
-  await page.emulateMedia({ colorScheme: "dark" });
-  const { scenario, digest } = loadFilm("kill-broker-1");
-  const mark = async (name: string, text: string) => {
-    await page
-      .getByLabel("Mark homework")
-      .setInputFiles({ name, mimeType: "application/json", buffer: Buffer.from(text) });
-    const marks = page.getByRole("tabpanel").getByRole("status").filter({ hasText: name });
-    return marks.innerText();
-  };
-  const header = [
-    "highwater run kill-broker-1-homework.json --seed 7",
-    `digest ${digest}`,
-    "answer: Who leads purchases-0 in the next 5 s? broker-1 (it was broker-3)",
-    "answer: Who leads purchases-0 next? <b>7</b> (right)",
-  ];
-  const file = `${header.map((line) => `// ${line}\n`).join("")}${scenario.text}`;
-  const marks = await mark("first.json", file);
-  assert.match(marks, /1 of 3 right.*digest is the same.*unchanged.*✓ broker-1.*✗ <b>7<\/b>, it is broker-2/s);
-  assert.deepEqual(await seriousViolations(page), []);
-  assert.match(await mark("second.json", file.replace(digest, "b300")), /✗ This is another run/);
-  assert.match(await mark("third.json", file.replace('"10s"', '"11s"')), /Not marked/);
-  assert.match(await mark("fourth.json", "{ not JSON"), /Not marked/);
+  assert.match(grade(await saved.path()), /kill-broker-1 +0 of 3 right.*next\? broker-3, but it is broker-2/s);
   assert.deepEqual(problems, []);
 });
 
@@ -111,7 +82,7 @@ test("a question has no serious axe violations in projector mode", async () => {
   assert.deepEqual(await seriousViolations(page), []);
 });
 
-test("a student's name gives a run of their own, which the teacher's page repeats and marks", async () => {
+test("a student's name gives a run of their own, which grade repeats and marks", async () => {
   const { page, problems } = await openSimulator(browser, "lab=single-broker");
   const common = await digestInFooter(page);
   await page.keyboard.press("l");
@@ -122,8 +93,8 @@ test("a student's name gives a run of their own, which the teacher's page repeat
   const handIn = page.getByRole("button", { name: "Hand it in" });
   for (let card = 0; card < 30 && !(await handIn.isVisible()); card++) await page.keyboard.press("PageDown");
   const [saved] = await Promise.all([page.waitForEvent("download"), handIn.press("Enter")]);
-  await page.getByLabel("Mark homework").setInputFiles(await saved.path());
-  const marks = page.getByRole("tabpanel").getByRole("status").filter({ hasText: "Student One," });
-  assert.match(await marks.innerText(), /digest is the same.*single-broker, unchanged.*belongs to this name/s);
+  const table = grade(await saved.path());
+  assert.match(table, /Student One .*single-broker +0 of \d+ right/s);
+  assert.doesNotMatch(table, /differs|not derived/);
   assert.deepEqual(problems, []);
 });

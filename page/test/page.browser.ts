@@ -118,12 +118,11 @@ test("a loss and a failed run show the proved fault, and further causes get no a
   await failure.waitFor({ state: "hidden" });
 });
 
-test("only a run that has passed offers a lesson and the marking of homework", async () => {
+test("only a run that has passed offers a lesson", async () => {
   for (const verdict of ["pass", "safety", "liveness", "crash"]) {
     const { page } = await reopen(browser, pageWith({ ...loadFilm("kill-broker-1"), verdict }));
     const isOffered = verdict === "pass";
     assert.equal((await page.getByText("Ask the class").count()) > 0, isOffered, verdict);
-    assert.equal((await page.getByText("Mark homework").count()) > 0, isOffered, verdict);
 
     await page.keyboard.press("l");
     assert.equal((await page.getByRole("tab", { name: "Quiz" }).count()) > 0, isOffered, verdict);

@@ -56,7 +56,7 @@ async function openWith(responses: { run: string; scenarios: string }): Promise<
   return page;
 }
 
-test("the first lab has the program's digest, stays after an error, and is recognised as homework", async () => {
+test("the first lab has the program's digest, stays after an error, and is recognised as a saved run", async () => {
   const { page, problems } = await openSimulator(browser);
   assert.equal(await digest(page), FIRST_LAB);
   await showTab(page, "Scenario");
@@ -69,10 +69,16 @@ test("the first lab has the program's digest, stays after an error, and is recog
   const buffer = Buffer.from(head + readFileSync("../scenarios/labs/kill-broker-1.json", "utf8"));
   const file = { name: "kill-broker-1-homework.json", mimeType: "application/json", buffer };
   await page
-    .getByLabel(/^Open homework/)
+    .getByLabel(/^Open a saved run/)
     .first()
     .setInputFiles(file);
   await page.getByText("the digest is the same").waitFor();
+  const onKafka = Buffer.from(String(buffer).replace("--seed 7", "--seed 7 --kafka 4.3.1"));
+  await page
+    .getByLabel(/^Open a saved run/)
+    .first()
+    .setInputFiles({ ...file, buffer: onKafka });
+  await page.getByText("a run on Apache Kafka, which this page cannot run").waitFor();
 
   await page
     .getByRole("combobox", { name: "Lab" })

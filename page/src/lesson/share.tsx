@@ -8,7 +8,7 @@ import { isLocalAddress, serverKind } from "../server.ts";
 import { save } from "../view/save.ts";
 import { savePage } from "../view/saved-page.ts";
 import { link } from "../view/state.ts";
-import { type Answer, writeHomework } from "./homework.ts";
+import { type Answer, writeQuiz, writeSavedRun } from "./homework.ts";
 import { student } from "./progress.ts";
 
 const copied = signal("");
@@ -19,7 +19,7 @@ export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answ
   const saveFile = async () => {
     const whole = await finished(run);
     if (whole === null) return;
-    const { file, text } = writeHomework(whole, answers, answers.length === 0 ? "" : student.value);
+    const { file, text } = answers.length === 0 ? writeSavedRun(whole) : writeQuiz(whole, answers, student.value);
     save(file, "application/json", text);
   };
   const copyLink = async () => {

@@ -8,6 +8,14 @@ export interface Attempt {
   readonly steps: readonly unknown[];
 }
 
+/** A student's guesses in the quiz of a lab. */
+export interface QuizAnswers extends Pick<Attempt, "task" | "seed"> {
+  readonly variant: string | null;
+  readonly digest: string;
+  /** Each is a question, followed by the guess. */
+  readonly answers: readonly string[];
+}
+
 /** The first rule of a task that the student has broken. `step` is the step as the shell would spell it. */
 export type Forbidden =
   /** `control` would allow the step. It is null if none would. */
@@ -32,8 +40,11 @@ export interface Marks {
 const HAND_IN_VERSION = 1;
 
 /** Returns the name and the text of the file with a student's attempts. It has no results: `grade` works them out. */
-export function handInFile(student: string, attempts: readonly Attempt[]): { file: string; text: string } {
+export function handInFile(
+  student: string,
+  attempts: readonly (Attempt | QuizAnswers)[],
+): { file: string; text: string } {
   const words = student.normalize().match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
-  const handIn = { highwater_hand_in: HAND_IN_VERSION, student: student.trim(), tasks: attempts };
+  const handIn = { highwater_hand_in: HAND_IN_VERSION, student: student.normalize().trim(), tasks: attempts };
   return { file: `${[...words, "hand-in"].join("-")}.json`, text: `${JSON.stringify(handIn, null, 2)}\n` };
 }

@@ -3,12 +3,11 @@
 import { LessonViewButton } from "../learn/entrance.tsx";
 import { openFreePlay } from "../learn/tabs.ts";
 import { cardIndex, offersLesson, toggleLesson } from "../lesson/lesson.tsx";
-import { FileButton } from "../lesson/marking.tsx";
 import { Share } from "../lesson/share.tsx";
 import { FREE_PLAY } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
 import { nodesOf } from "../run/kafka.ts";
-import { hasFailed, type Run } from "../run/run.ts";
+import type { Run } from "../run/run.ts";
 import { ManualLink } from "./manual-link.tsx";
 import { runner } from "./rerun.ts";
 import { RunList, runList } from "./run-list.tsx";
@@ -97,7 +96,6 @@ function Footer({ run }: { run: Run }) {
         Save the picture
       </button>
       <Share run={run} />
-      {!hasFailed(run) && <FileButton label="Mark homework" />}
       <code class="reproduce" title={run.reproduce}>
         {run.reproduce}
       </code>

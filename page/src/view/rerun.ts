@@ -19,7 +19,7 @@ export const runner = signal<Runner | null>(null);
 export const running = signal(false);
 /** Reason why the last run produced no film. */
 export const runError = signal<Failure | null>(null);
-/** A run received as a link or homework, and whether its digest matches the sender's. */
+/** A run received as a link or a file, and whether its digest matches the sender's. */
 export const sharedRun = signal<{ readonly run: Run; readonly same: boolean } | null>(null);
 
 /** The run that each branch, switch or variant was made from. */

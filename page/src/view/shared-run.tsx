@@ -1,11 +1,36 @@
 /** Runs that somebody else has sent, as a file or as a link. */
 
-import { FileButton } from "../lesson/marking.tsx";
-import { sharedRun, substitute } from "./rerun.ts";
+import { readSavedRun } from "../lesson/homework.ts";
+import { rerun, runner, sharedRun, substitute } from "./rerun.ts";
 import { run } from "./state.ts";
 
 export function OpenFile() {
-  return <FileButton label="Open homework, or a file of your own" />;
+  return (
+    <label class="file-button">
+      Open a saved run, or a file of your own
+      <input
+        type="file"
+        accept=".json,.jsonc"
+        class="visually-hidden"
+        onChange={({ currentTarget }) => {
+          const file = currentTarget.files?.[0];
+          currentTarget.value = "";
+          if (file !== undefined) openFile(file);
+        }}
+      />
+    </label>
+  );
+}
+
+async function openFile(file: File): Promise<void> {
+  const { name, text, seed, digest, isKafka } = readSavedRun(file.name, await file.text());
+  const simulator = runner.peek();
+  const opened = simulator === null ? null : await rerun(simulator, { name, text, seed, set: [] });
+  if (opened === null) return;
+
+  if (isKafka)
+    substitute.value = { run: opened, reason: "The file is a run on Apache Kafka, which this page cannot run." };
+  else if (digest !== null) sharedRun.value = { run: opened, same: digest === opened.digest };
 }
 
 /** Says whether this is the run of a link, with the digest that its sender saw. */
@@ -25,7 +50,7 @@ export function SharedRunStatus() {
     </p>
   ) : (
     <p class="sent strong bad" role="status">
-      ✗ This is another run than the one that was sent: the digest differs. Was the link made with another version?
+      ✗ This is another run than the one that was sent: the digest differs. Was it made with another version?
     </p>
   );
 }

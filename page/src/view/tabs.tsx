@@ -1,7 +1,6 @@
 /** The tabs of the side pane while a run is shown. */
 
 import { AskTheClass, cardIndex, cards, Lesson } from "../lesson/lesson.tsx";
-import { Marks, marking } from "../lesson/marking.tsx";
 import { ShellPane } from "../play/pane.tsx";
 import { ProgramOutput } from "../program/output.tsx";
 import type { Run } from "../run/run.ts";
@@ -40,12 +39,6 @@ export function tabsOf(run: Run): Tab[] {
     { id: "data", label: "Data", wide: true, content: <Tables run={run} /> },
     { id: "legend", label: "Legend", wide: true, content: <Help /> },
     { id: "keys", label: "Keys", wide: true, content: <Keys /> },
-    marking.value !== null && {
-      id: "homework",
-      label: "Homework",
-      wide: true,
-      content: <Marks marking={marking.value} />,
-    },
   ];
   return tabs.filter((tab) => tab !== false);
 }
