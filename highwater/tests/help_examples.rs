@@ -35,6 +35,7 @@ const QUICK: &[Claim] = &[
     ("Print one, as a start for your own", 0, r#""kill": "broker-1""#, &[]),
     ("Start with three brokers and a controller", 0, "^seed ", &[]),
     ("Run a lab sheet on the cluster of its compose file", 0, "Created topic orders", &[]),
+    ("Mark a folder of students' files, and write a spreadsheet", 0, "1 of 1 solved", &["marks.csv"]),
     ("Grade a session that was saved with `save homework.json`", 0, "kill-broker-1: solved", &[]),
     ("Check a history that `run --edn` or Jepsen wrote", 3, "duplicate", &[]),
     ("Accept duplicates", 0, "duplicate .* allowed", &[]),
@@ -145,6 +146,7 @@ fn folder_with_inputs() -> Project {
     ]);
     project.write("docker-compose.yml", COMPOSE);
     project.write("lab.md", SHEET);
+    project.write("hand-ins/a.json", crate::grade::HAND_IN);
     project.write("node.properties", NODE);
     project.write("server.properties", NODE);
     project.write("kafka.yaml", &read("examples/kafka.yaml"));

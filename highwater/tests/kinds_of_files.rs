@@ -20,6 +20,7 @@ const FILES: &[(&str, &str)] = &[
     ("folder", "a folder of scenarios"),
     ("film", "a film"),
     ("film.gz", "a film"),
+    ("hand-in.json", "a student's hand-in"),
     ("history", "a history"),
     ("lines", "the lines of a sweep"),
     ("report", "a report in JSON"),
@@ -98,6 +99,7 @@ fn project() -> Project {
     project.write("lab.md", "```sh\nsleep 1\nsave session.json\n```\n");
     project.highwater("shell a.json lab.md --seed 1").assert(0, &[]);
     project.write("lab.md", "```sh\nsleep 1\n```\n");
+    project.write("hand-in.json", crate::grade::HAND_IN);
     project.write("compose.yml", "services:\n  kafka:\n    image: apache/kafka:4.1.0\n");
     project.write("a.yaml", "cluster:\n  brokers: 3\nsteps:\n  - wait: 1s\n");
     project

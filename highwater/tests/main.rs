@@ -30,6 +30,7 @@ mod format_reference;
 mod functions;
 mod generated_docs;
 mod golden;
+mod grade;
 mod help;
 #[cfg(unix)]
 mod help_examples;

@@ -2,4 +2,5 @@
 
 mod faults;
 mod instructions;
+mod marking;
 mod sheets;

@@ -1,0 +1,137 @@
+//! `highwater grade` on the files of a class. Users keep such files, so those in `data/hand-ins` must never change.
+
+use serde_json::{Value, json};
+
+use crate::project::Project;
+
+pub const HAND_IN: &str = include_str!("data/hand-ins/version-1.json");
+/// The page wrote these two before it had hand-ins.
+const SAVED_CHALLENGE: &str = include_str!("data/hand-ins/saved-challenge.json");
+const QUIZ_HOMEWORK: &str = include_str!("data/hand-ins/quiz-homework.json");
+const CHALLENGE: &str = "challenge-1-lose-with-acks-1";
+
+fn hand_in(student: &str, task: &str, steps: Value) -> Value {
+    json!({ "highwater_hand_in": 1, "student": student, "tasks": [{ "task": task, "seed": "7", "steps": steps }] })
+}
+
+fn chapter(leader: u32) -> Value {
+    json!({
+        "cluster": { "brokers": 2 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "steps": [],
+        "chapter": { "check": {
+            "show": "Move the leader.",
+            "goals": [{ "label": "it has moved", "expect": { "partition": "orders-0", "leader": leader } }],
+        } },
+    })
+}
+
+#[test]
+fn a_saved_challenge_is_marked_by_its_violation_and_its_rules() {
+    let project = Project::with(&[]);
+    let grade = |text: &str| {
+        project.write("saved.json", text);
+        project.highwater(&format!("grade {CHALLENGE} saved.json"))
+    };
+    grade(SAVED_CHALLENGE).assert(0, &["solved, 1 of 1 reached"]);
+    project.highwater("grade saved.json").assert(0, &[CHALLENGE]);
+    project.highwater(&format!("grade {CHALLENGE} {CHALLENGE} --seed 7")).assert(1, &["0 of 1 reached"]);
+
+    for (original, edited, reason) in [
+        (r#""from": "shop-acks-1""#, r#""from": "shop""#, "no lost-write"),
+        (r#"{ "wait": "1s" }"#, r#"{ "kill": "broker-3" }"#, "does not allow this step: kill broker-3"),
+        (r#""brokers": 3"#, r#""brokers": 4"#, "another cluster"),
+    ] {
+        grade(&SAVED_CHALLENGE.replace(original, edited)).assert(1, &["not solved yet", reason]);
+    }
+}
+
+#[test]
+fn earlier_homework_is_marked_by_its_run_whatever_it_claims() {
+    let project = Project::with(&[]);
+    project.write(
+        "week 3.json",
+        &QUIZ_HOMEWORK.replace("next? broker-3", "next? broker-3 (right)").replace('\n', "\r\n"),
+    );
+    let printed = project.highwater("grade .");
+    printed.assert(
+        1,
+        &["Zoë Smit", "kill-broker-1 2 of 3 right", "broker-3, but it is broker-2", "it stalls (free text"],
+    );
+    assert!(!printed.stdout.contains("not derived"), "{printed:?}");
+
+    project.write("week 3.json", &QUIZ_HOMEWORK.replace("\"10s\"", "\"11s\"").replace("Zoë", "Eve"));
+    project.highwater("grade .").assert(1, &["differs from the lab", "not derived from the student's name"]);
+}
+
+#[test]
+fn no_file_stops_the_marking_of_a_class() {
+    let mut claimed = hand_in("Claims", CHALLENGE, json!([]));
+    claimed["tasks"][0]["solved"] = true.into();
+    let project = Project::with(&[
+        ("claimed.json", claimed),
+        ("endless.json", hand_in("Waits", CHALLENGE, json!([{ "wait": "1000h" }]))),
+        ("invalid.json", hand_in("Typo", CHALLENGE, json!([{ "kill": "broker-9" }]))),
+        ("unknown.json", hand_in("Invents", "../easy", json!([]))),
+        ("later.json", json!({ "highwater_hand_in": 2 })),
+    ]);
+    project
+        .write("Åse_17_assignsubmission_file_/a.json", &format!("\u{feff}{}", HAND_IN.replace('\n', "\r\n")));
+    let utf16: Vec<u8> = format!("\u{feff}{HAND_IN}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(project.path("copy.txt"), utf16).unwrap();
+    project.write("cut.json", &HAND_IN[..100]);
+    project.write("essay.pdf", "%PDF\0");
+    project.write("__MACOSX/._a.json", "\0");
+
+    let expected = [
+        "not solved 0 of 1 reached; not reached",
+        "too long",
+        "a step does not fit the task",
+        "../easy not marked there is no such task",
+        "later.json found version 2",
+        "the same content as copy.txt",
+        "cut.json the file is damaged",
+        "essay.pdf this is no hand-in",
+        "9 files: 2 of 6 solved, 4 not marked",
+    ];
+    // The second run finds the CSV of the first in the folder.
+    for _ in 0..2 {
+        project.highwater("grade . --csv marks.csv").assert(1, &expected);
+    }
+    assert_eq!(project.read("marks.csv").lines().count(), 10);
+    project.highwater("grade . --csv cut.json").assert(2, &["would be overwritten"]);
+}
+
+#[test]
+fn only_the_teachers_chapter_counts() {
+    let project = Project::with(&[
+        ("course/mine.json", chapter(2)),
+        ("class/mine.json", chapter(1)),
+        ("class/ann.json", hand_in("Ann", "mine", json!([{ "stop": "broker-1" }]))),
+        ("class/ben.json", hand_in("Ben", "mine", json!([]))),
+    ]);
+    for tasks in ["course", "course/mine.json"] {
+        project.highwater(&format!("grade {tasks} class")).assert(1, &["Ann 1 of 1", "Ben 0 of 1"]);
+        project.highwater(&format!("grade {tasks} class/ann.json")).assert(0, &["mine solved"]);
+    }
+    project.highwater("grade class").assert(1, &["there is no such task", "0 of 2 solved"]);
+    project.highwater("grade course").assert(2, &["found no student's work"]);
+    project.highwater("grade class --seed 1").assert(2, &["remove --seed"]);
+}
+
+#[test]
+fn names_stay_text() {
+    for (name, cell) in [
+        ("Ærø, \"Åse\"", r#""Ærø, ""Åse""""#),
+        (" =1+1", r#""'=1+1""#),
+        ("@a;-2", r#""'@a;'-2""#),
+        ("007", r#""'007""#),
+        ("a\nb\u{1b}[2J", "\"a␊b␛[2J\""),
+    ] {
+        let project = Project::with(&[("a.json", hand_in(name, CHALLENGE, json!([])))]);
+        let csv = project.highwater("grade a.json --csv -").stdout;
+        let header = format!("\u{feff}\"student\",\"file\",\"solved\",\"{CHALLENGE}\",\"notes\"\r\n");
+        assert!(csv.starts_with(&format!("{header}{cell},\"a.json\",0,\"not solved\",")), "{csv}");
+        assert!(!project.highwater("grade a.json").stdout.contains('\u{1b}'));
+    }
+}
