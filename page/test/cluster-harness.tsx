@@ -1,8 +1,9 @@
 /** A page with nothing but the cluster view, for browser tests. */
 
 import { render } from "preact";
+import { isPlainAct, type MenuAct } from "../src/cluster/acts.ts";
 import { ClusterView } from "../src/cluster/cluster-view.tsx";
-import type { Act, ClusterState, RecordState } from "../src/cluster/state.ts";
+import type { ClusterState, RecordState } from "../src/cluster/state.ts";
 import { largeCluster } from "./cluster-states.ts";
 
 export interface Shown {
@@ -14,14 +15,14 @@ export interface Shown {
 
 export interface Harness {
   show(shown: Shown): void;
-  readonly acts: Act[];
+  readonly acts: MenuAct[];
 }
 
 const harness: Harness = {
   acts: [],
   show({ brokers, partitions, record, changes }) {
     const state = { ...largeCluster(brokers, partitions, record), ...changes };
-    const can = ({ kind }: Act) => kind !== "power_loss";
+    const can = (act: MenuAct) => isPlainAct(act) && act.kind !== "power_loss";
     render(<ClusterView state={state} onAct={(act) => harness.acts.push(act)} can={can} />, document.querySelector("main") as Element);
   },
 };

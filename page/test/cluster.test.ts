@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { possibleActs, targetsOf } from "../src/cluster/actor.tsx";
+import { type MenuAct, possibleActs, targetsOf } from "../src/cluster/acts.ts";
 import { blocksOf } from "../src/cluster/blocks.ts";
 import { cutOff, cutsOf, describeCut } from "../src/cluster/cuts.ts";
 import { clusterStateAt } from "../src/cluster/from-film.ts";
@@ -12,7 +12,6 @@ import { gridOf } from "../src/cluster/grid.tsx";
 import { stretchTexts } from "../src/cluster/log-bar.tsx";
 import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
 import { planOf } from "../src/cluster/plan.ts";
-import type { Act } from "../src/cluster/state.ts";
 import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
@@ -188,7 +187,7 @@ test("the nodes and clients with a menu are those with an allowed act", () => {
   const state = largeCluster(3, 1);
   const names = [...state.nodes, ...state.producers].map(({ name }) => name);
   for (const allowed of ["kill", "start", "cut", "heal"]) {
-    const can = ({ kind, target }: Act) => kind === allowed && target !== "broker-3";
+    const can = ({ kind, target }: MenuAct) => kind === allowed && target !== "broker-3";
     const expected = names.filter((name) => possibleActs(state, name).some(can));
     assert.deepEqual(targetsOf(state, can), expected, allowed);
   }
@@ -304,7 +303,7 @@ test("the layout stays the same while a topic grows", () => {
   const [first] = state.partitions;
   const [few, many] = [1, 4].map((length) => {
     const partitions = Array.from({ length }, (_, number) => ({ ...first, name: `purchases-${number}` }));
-    return { blocks: blocksOf({ ...state, partitions }), cards: 1 };
+    return { blocks: blocksOf({ ...state, partitions }), cards: [{ name: "shop", lines: [] }] };
   });
   const box = { width: 58, height: 20 };
   assert.notEqual(planOf(few, [], box).font, planOf(many, [], box).font);

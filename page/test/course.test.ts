@@ -11,7 +11,6 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { test } from "node:test";
 import { hasLetters } from "../src/cluster/picture.ts";
-import { whyNotDrawn } from "../src/learn/fit.ts";
 import { GAUGES, seriesOf } from "../src/learn/metrics.ts";
 import { movesOf } from "../src/learn/moves.ts";
 import { type Beat, changeTimes, durationOf, instantOf, scriptOf } from "../src/learn/script.ts";
@@ -88,7 +87,7 @@ for (const file of LESSON_FILES) {
   test(`${chapter}: every seed draws what its film has`, { skip }, () => {
     for (const run of SEEDS.flatMap((seed) => runsOfChapter(chapter, seed))) {
       const name = `${chapter} ${run.lab.variant} with seed ${run.lab.seed}`;
-      assert.deepEqual([run.verdict, whyNotDrawn(run)], ["pass", null], name);
+      assert.deepEqual([run.verdict, hasLetters(run)], ["pass", true], name);
 
       const truth = new Truth(run.film);
       const stops = stopsOf(run);
@@ -298,24 +297,23 @@ test("topics, numbered names and namesakes can be told apart", { skip: needsAll 
   const scene = draw(run, stopsOf(run)[0].at);
 
   assert.deepEqual(
-    select(scene, "partition").map((title) => textOf(title)),
-    ["a-0 ", "b-0 "],
+    select(scene, "cv-partition").map((title) => textOf(title)),
+    ["a-0", "b-0"],
   );
-  assert.equal(describe(scene)[0], "shop: | takes as delivered o…-1001 o…-1002 o…-1002✕");
+  assert.equal(describe(scene)[0], "shop: | takes as delivered order-1001 order-1002 order-1002✕");
 });
 
-test("a run is drawn up to each limit, and beyond it says why not", { skip: needsAll }, () => {
-  const reason = (brokers: number, producer: object, more: object = {}) => {
-    const clients = { shop: { producer: { topic: "t", ...producer } } };
-    const scenario = { cluster: { brokers }, topics: [{ name: "t" }], clients, steps: [{ wait: "4s" }], ...more };
-    return whyNotDrawn(runOf(scenarioFile(scenario), "--seed", "1"));
+test("a run has letters up to each limit, and beyond it bars in the same frames", { skip: needsAll }, () => {
+  const drawn = (brokers: number, partitions: number, count: number) => {
+    const clients = { shop: { producer: { topic: "t", count } } };
+    const scenario = { cluster: { brokers }, topics: [{ name: "t", partitions }], clients, steps: [{ wait: "4s" }] };
+    const run = runOf(scenarioFile(scenario), "--seed", "1");
+    const scene = draw(run, run.end);
+    return ["cv-isr", "cv-slots", "cv-bar"].map((part) => select(scene, part).length);
   };
-  const threePartitions = { topics: [{ name: "t", partitions: 3 }] };
 
-  assert.equal(reason(6, { count: 12 }), null);
-  assert.match(reason(7, { count: 12 }) ?? "", /it has 7 brokers, and the view has room for 6/);
-  assert.match(reason(1, { count: 13 }) ?? "", /it has 13 offsets/);
-  assert.equal(reason(3, { count: 26, keys: 26 }, threePartitions), null);
-  assert.match(reason(3, { count: 27, keys: 27 }, threePartitions) ?? "", /it has 27 messages/);
-  assert.match(reason(3, { count: 1 }, { topics: [{ name: "t", partitions: 4 }] }) ?? "", /it has 4 partitions/);
+  assert.deepEqual(drawn(8, 12, 26), [12, 12, 0]);
+  assert.deepEqual(drawn(9, 1, 1), [1, 0, 1]);
+  assert.deepEqual(drawn(1, 13, 1), [13, 0, 13]);
+  assert.deepEqual(drawn(1, 1, 27), [1, 0, 1]);
 });

@@ -1,9 +1,12 @@
-/** Renders the scene of the lesson view without a browser, and reads from its elements what a person would see. */
+/** Renders the cluster view without a browser, and reads from its elements what a person would see. */
 
 import { type ComponentChildren, h, isValidElement } from "preact";
-import { layoutOf } from "../src/learn/layout.ts";
-import { pictureAt } from "../src/learn/picture.ts";
-import { type Controls, Scene } from "../src/learn/scene.tsx";
+import { cutOff, cutsOf } from "../src/cluster/cuts.ts";
+import { Drawing, shapeOf } from "../src/cluster/drawing.tsx";
+import { partsOf } from "../src/cluster/parts.ts";
+import { pictureAt } from "../src/cluster/picture.ts";
+import { planOf } from "../src/cluster/plan.ts";
+import { letterPlanOf } from "../src/cluster/plan-letters.ts";
 import type { Run } from "../src/run/run.ts";
 
 export interface Tag {
@@ -12,7 +15,7 @@ export interface Tag {
   readonly children: readonly (Tag | string)[];
 }
 
-/** The scene has no hooks, so its components are plain functions. */
+/** The drawing has no hooks, so its components are plain functions. */
 function expand(node: ComponentChildren): (Tag | string)[] {
   if (Array.isArray(node)) return node.flatMap(expand);
   if (typeof node === "string" || typeof node === "number") return [String(node)];
@@ -23,9 +26,15 @@ function expand(node: ComponentChildren): (Tag | string)[] {
   return [{ name: node.type, props, children: expand(props.children as ComponentChildren) }];
 }
 
-export function draw(run: Run, at: number, hidden: readonly string[] = [], controls?: Controls): Tag {
-  const props = { picture: pictureAt(run, at), layout: layoutOf(run), isMoving: false, hidden, controls };
-  return expand(h(Scene, props))[0] as Tag;
+/** So large that no letter and no partition is left out. */
+const BOX = { width: 1000, height: 100 };
+
+export function draw(run: Run, at: number, hidden: readonly string[] = [], drawn: readonly string[] = []): Tag {
+  const state = pictureAt(run, at);
+  const parts = partsOf(run, drawn, hidden);
+  const shape = shapeOf(state, parts);
+  const plan = state.hasLetters ? letterPlanOf([shape], BOX, parts) : planOf(shape, [], BOX);
+  return expand(h(Drawing, { shape, view: { state, plan, parts, cutOff: cutOff(cutsOf(state.links)) } }))[0] as Tag;
 }
 
 /** Returns the descendants that have this tag or class. */
@@ -58,28 +67,49 @@ function shelvesOf(owner: Tag): string[] {
 
 /** Returns a line for each client, partition and replica, in the form of `factsAt` in lesson-truth.ts. */
 export function describe(scene: Tag): string[] {
-  const clients = select(scene, "client").map((card) => {
-    const name = select(card, "h2")[0].props["data-place"];
-    return [`${name}:`, ...select(card, "trouble").map((it) => textOf(it)), ...shelvesOf(card)].join(" | ");
+  const clients = select(scene, "cv-client").map((card) => {
+    const status = card.props["data-status"] === "running" ? [] : [select(card, "cv-card")[0].children[1] as Tag];
+    return [`${card.props["data-client"]}:`, ...status.map((line) => line.children[0]), ...shelvesOf(card)].join(" | ");
   });
-  return [...clients.sort(), ...select(scene, "lane").flatMap(describeLane)];
+  return [...clients.sort(), ...select(scene, "cv-heading").flatMap((heading) => describeColumn(scene, heading))];
 }
 
-function describeLane(lane: Tag): string[] {
-  const state = textOf(select(lane, "h2")[0]).replace(/^partition \d+ /, "");
-  const watermark = select(lane, "watermark").map(({ props }) => `high watermark ${positionOf(props)}`);
-  const marks = select(lane, "commit-mark").map((it) => `${textOf(it).replace("▲ ", "")} @${positionOf(it.props)}`);
+function describeColumn(scene: Tag, heading: Tag): string[] {
+  const name = heading.props["data-partition"];
+  const inColumn = (tag: Tag, wanted: string) =>
+    select(tag, wanted).filter(({ props }) => props["data-partition"] === name);
 
-  const replicas = select(lane, "replica").map((replica) => {
-    const slots = select(select(replica, "cells")[0], "li").map((slot) => select(slot, "chip").map(letterOf)[0] ?? "_");
-    const log = slots.join(" ").replace(/( ?_)+$/, "");
-    const frame = replica.props["data-in-sync"] ? ["framed"] : [];
-    const parts = [textOf(select(replica, "role")[0]), ...frame, `log ${log}`.trim(), ...shelvesOf(replica)];
-    return [`  ${textOf(select(replica, "h3")[0])}:`, ...parts].join(" | ");
+  const rule = select(heading, "cv-rule").map((it) => textOf(it));
+  const lines = inColumn(scene, "cv-replica").flatMap((replica) => select(replica, "cv-watermark"));
+  const watermarks = new Set(lines.map(({ props }) => `high watermark ${props["data-offset"]}`));
+  const marks = select(scene, "cv-bookmarks").flatMap((row) =>
+    inColumn(row, "cv-bookmark").map((mark) => {
+      const lag = select(mark, "b").map((it) => textOf(it).replace(/^(, )?/, ", "));
+      return `${row.props["data-group"]} continues here${lag} @${mark.props["data-offset"]}`;
+    }),
+  );
+
+  const isSole = String(scene.props.class).includes("cv-sole");
+  const replicas = select(scene, "cv-broker").flatMap((row) => {
+    const [replica] = inColumn(row, "cv-replica");
+    const note = textOf(select(row, "cv-note")[0]);
+    if (replica === undefined) return isSole ? `  ${row.props["data-broker"]}: | ${note} | log` : [];
+
+    const slots = select(replica, "cv-slots").flatMap((list) => select(list, "li"));
+    const log = slots
+      .map((slot) => select(slot, "chip").map(letterOf)[0] ?? "_")
+      .join(" ")
+      .replace(/( ?_)+$/, "");
+    const frame = String(replica.props.class).includes("cv-isr") ? ["framed"] : [];
+    const parts = [isSole ? note : roleInColumn(replica, note), ...frame, `log ${log}`.trim(), ...shelvesOf(replica)];
+    return [`  ${row.props["data-broker"]}:`, ...parts].join(" | ");
   });
-  return [[`${lane.props["data-lane"]}:`, state, ...watermark, ...marks.sort()].join(" | "), ...replicas];
+  return [[`${name}:`, ...rule, ...watermarks, ...marks.sort()].join(" | "), ...replicas];
 }
 
-function positionOf(props: Tag["props"]): number {
-  return (props.style as Record<string, number>)["--at"];
+/** In one of several columns, a role is a star for the eye, and a word for a screen reader. */
+function roleInColumn(replica: Tag, trouble: string): string {
+  const [spoken, star] = select(replica, "cv-standing")[0].children as Tag[];
+  const word = String(spoken.children[0]).split(", ")[1];
+  return (trouble === "" ? `${textOf(star)} ${word}` : `${trouble} ${textOf(star)}`).trim();
 }

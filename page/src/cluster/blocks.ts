@@ -1,10 +1,13 @@
 /** Divides a snapshot into one block for each cluster, and decides which rows a block has. */
 
+import { groupBy } from "./film/series.ts";
 import { type Brokers, isAway, mostImportant } from "./health.ts";
+import LIMITS from "./limits.json";
+import { type Parts, USUAL_PARTS } from "./parts.ts";
 import type { ClusterState, ConsumerState, GroupState, NodeState, PartitionState } from "./state.ts";
 import { localName } from "./text.ts";
 
-const MAX_BROKER_ROWS = 16;
+const MAX_BROKER_ROWS = LIMITS.brokers;
 /** If some brokers must be left out anyway, fewer rows allow a legible font. */
 const SELECTED_BROKER_ROWS = 12;
 const MAX_READER_ROWS = 6;
@@ -22,6 +25,8 @@ export interface Block {
   readonly brokers: Brokers;
   /** The brokers that have a row, by rack. */
   readonly racks: readonly { readonly name?: string; readonly brokers: readonly NodeState[] }[];
+  /** The ids of the brokers that have a row, from top to bottom. */
+  readonly rows: readonly number[];
   readonly controllers: readonly NodeState[];
   readonly partitions: readonly PartitionState[];
   /** The length of the longest name of a partition. */
@@ -32,7 +37,7 @@ export interface Block {
 }
 
 /** The brokers of the partition named `focus` are the last to be left out. */
-export function blocksOf(state: ClusterState, focus?: string): Block[] {
+export function blocksOf(state: ClusterState, focus?: string, parts: Parts = USUAL_PARTS): Block[] {
   const clusters = [...new Set(state.nodes.map(({ cluster }) => cluster))];
   const cut = new Set(state.links.map(({ from }) => from));
   return clusters.map((cluster) => {
@@ -41,10 +46,18 @@ export function blocksOf(state: ClusterState, focus?: string): Block[] {
     const brokers = nodes.filter(({ broker }) => broker);
     const isAffected = (node: NodeState) =>
       isAway(node) || !!node.fenced || !!node.faults?.length || cut.has(node.name);
-    const partitions = clusters.length === 1 ? state.partitions : state.partitions.filter(isHere);
+    const groups = state.groups.filter(isHere);
+    const ofUsers = clusters.length === 1 ? state.partitions : state.partitions.filter(isHere);
+    const partitions = parts.has("offsets-topic") ? [...ofUsers, ...offsetsPartitions(groups)] : ofUsers;
     const shown = brokers.length <= MAX_BROKER_ROWS ? brokers : selectBrokers(brokers, partitions, focus, isAffected);
-    const racks = [...new Set(shown.map(({ rack }) => rack))];
-    const rows = readerRows(state.groups.filter(isHere), state.consumers.filter(isHere));
+    const racks = [...groupBy(shown, ({ rack }) => (parts.has("racks") ? rack : undefined))];
+    // With letters, consumers have cards.
+    const rows = state.hasLetters
+      ? readerRows(
+          groups.filter(({ committed }) => committed.length > 0),
+          [],
+        )
+      : readerRows(groups, state.consumers.filter(isHere));
     const matters = ({ group, consumer }: ReaderRow) => group !== undefined || consumer?.status !== "running";
     const ofGroups = Math.max(1, rows.filter(({ group }) => group !== undefined).length);
     const readers =
@@ -54,7 +67,8 @@ export function blocksOf(state: ClusterState, focus?: string): Block[] {
     return {
       cluster,
       brokers: new Map(brokers.map((node) => [node.id, node])),
-      racks: racks.map((name) => ({ name, brokers: shown.filter(({ rack }) => rack === name) })),
+      racks: racks.map(([name, brokers]) => ({ name, brokers })),
+      rows: racks.flatMap(([, brokers]) => brokers.map(({ id }) => id)),
       controllers: nodes.filter(({ controller }) => controller !== undefined),
       partitions,
       longestName: partitions.reduce((most, { name }) => Math.max(most, localName(name, cluster).length), 0),
@@ -63,6 +77,12 @@ export function blocksOf(state: ClusterState, focus?: string): Block[] {
       hiddenReaders: rows.length - readers.length,
     };
   });
+}
+
+/** Several groups may share one. */
+function offsetsPartitions(groups: readonly GroupState[]): PartitionState[] {
+  const all = groups.flatMap(({ offsetsPartition }) => offsetsPartition ?? []);
+  return [...new Map(all.map((partition) => [partition.name, partition])).values()];
 }
 
 function selectBrokers(

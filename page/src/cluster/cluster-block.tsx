@@ -1,99 +1,103 @@
-/** One cluster: its controllers, a row for each broker with a column for each partition, and its consumers. */
+/** One cluster: a row for each broker with a column for each partition, how far they are read, and the controllers. */
 
-import { useMemo } from "preact/hooks";
-import { formatIsr } from "../run/format.ts";
+import { label } from "../labels.ts";
 import { Actor } from "./actor.tsx";
+import { rackTarget } from "./acts.ts";
 import type { Block } from "./blocks.ts";
+import { Broker } from "./broker.tsx";
+import { Controllers } from "./controllers.tsx";
 import { GridDrawing, GridFooter, GridHeading, gridOf } from "./grid.tsx";
-import { byHealth, isBelowMinIsr } from "./health.ts";
-import { Axis, type Column, ReplicaLog } from "./log-bar.tsx";
-import { logEndOf, SMALL, scaleOf } from "./offset-scale.ts";
-import { columnsOf, type Plan, SIZES } from "./plan.ts";
+import { Heading } from "./heading.tsx";
+import { byHealth } from "./health.ts";
+import { Axis, type Column } from "./log-bar.tsx";
+import { letterScaleOf } from "./log-letters.tsx";
+import { logEndOf, scaleOf } from "./offset-scale.ts";
+import { columnsOf, hasRacks } from "./plan.ts";
 import { Reader } from "./readers.tsx";
-import type { NodeState, PartitionState } from "./state.ts";
-import { CHAR_WIDTH, classes, fitting, localName, STATUS_TEXT, shortenNumbered } from "./text.ts";
-import { portOf } from "./wires.tsx";
+import type { PartitionState } from "./state.ts";
+import { classes } from "./text.ts";
+import type { View } from "./view.ts";
 
-/** The width of the words "none is active", in em. */
-const NONE_ACTIVE_WIDTH = 7;
-/** The average width of a character of `ISR [1,2,3]`, in em. */
-const ISR_CHAR_WIDTH = 0.6;
-
-interface Props {
-  readonly block: Block;
-  readonly plan: Plan;
-  readonly focus: string | undefined;
-  readonly onFocus: (partition: string) => void;
-  readonly cutOff: ReadonlySet<string>;
+/** The choice of the partition that is shown as logs even if not all fit. */
+export interface Focus {
+  /** In each cluster, the first of these that it has. */
+  readonly names: readonly (string | undefined)[];
+  /** True if the page around the drawing follows the choice. */
+  readonly isShared: boolean;
+  readonly choose: (partition: string) => void;
 }
 
-export function ClusterBlock({ block, plan, focus, onFocus, cutOff }: Props) {
+export function ClusterBlock({ view, block, focus }: { view: View; block: Block; focus?: Focus }) {
+  const { plan } = view;
+  const { sizes } = plan;
   const { cluster, partitions, brokers, racks } = block;
+  const chosen = focus?.names.find((name) => partitions.some((partition) => partition.name === name));
   const widths = columnsOf(block, plan);
-  const detailed = detailedPartitions(block, focus, widths.logs);
-  const columns = detailed.map((partition): Column => {
-    const siblings = detailed.filter(({ topic }) => topic === partition.topic);
-    const width = widths.log - (plan.compact ? SIZES.inset : 0);
-    return { partition, scale: scaleOf(partition, width, Math.max(...siblings.map(logEndOf))) };
-  });
+  const detailed = detailedPartitions(block, chosen, widths.logs);
+  const columns = detailed.map((partition) => columnOf(partition, detailed, widths.log, view));
   const grid = widths.grid > 0 ? gridOf(partitions, detailed, brokers, widths.grid) : undefined;
-  const template = [`${SIZES.name}em`, ...columns.map(() => `${widths.log}em`), grid && `${widths.grid - SIZES.gap}em`];
-  const controllers = useMemo(
-    () => <Controllers block={block} width={plan.blockWidth} cutOff={cutOff} />,
-    [JSON.stringify(block.controllers), plan.blockWidth, [...cutOff].join()],
-  );
-  const gridLeft = SIZES.name + SIZES.gap + columns.length * (widths.log + SIZES.gap);
+  const onFocus = focus?.isShared || grid !== undefined ? focus?.choose : undefined;
+
+  const template = [`${sizes.name}em`, ...columns.map(() => `${widths.log}em`), grid && `${widths.grid - sizes.gap}em`];
+  const gridLeft = sizes.name + sizes.gap + columns.length * (widths.log + sizes.gap);
   return (
     <section
-      class="cv-block"
-      aria-label={cluster ?? "Brokers and controllers"}
-      style={`--columns:${template.join(" ")};--grid-left:${gridLeft}em;--grid-width:${widths.grid - SIZES.gap}em`}
+      class={classes("cv-block", hasRacks(block) && "cv-racked")}
+      aria-label={cluster ?? label("picture.nodes")}
+      style={`--columns:${template.join(" ")};--log:${widths.log}em;--grid-left:${gridLeft}em;--grid-width:${widths.grid - sizes.gap}em`}
     >
-      {controllers}
       <div class="cv-row cv-headings">
-        <span />
-        {columns.map(({ partition }, index) => (
+        <b class="cv-cluster">{cluster}</b>
+        {columns.map((column, index) => (
           <Heading
             key={index}
-            partition={partition}
+            {...{ view, column, onFocus }}
             choices={index === 0 ? grid?.all : undefined}
             width={widths.log}
-            isFocus={partition.name === focus && columns.length > 1}
-            onFocus={onFocus}
+            isFocus={column.partition.name === chosen && columns.length > 1}
           />
         ))}
         {grid !== undefined && <GridHeading grid={grid} />}
-        {partitions.length === 0 && <span class="soft">no topics</span>}
+        {partitions.length === 0 && <span class="soft">{label("picture.no_topics")}</span>}
       </div>
       {racks.map(({ name, brokers: nodes }) => (
-        <div key={name} class={classes("cv-rack", racks.some((rack) => rack.name !== undefined) && "cv-named")}>
+        <div key={name} class="cv-rack" data-rack={name}>
           {nodes.map((node) => (
-            <Broker key={node.name} {...{ node, block, columns, plan }} isCutOff={cutOff.has(node.name)} />
+            <Broker key={node.name} {...{ view, node, block, columns }} />
           ))}
           {grid !== undefined && <GridDrawing {...{ grid, brokers, onFocus }} rows={nodes} compact={plan.compact} />}
           {name !== undefined && (
-            <span class="cv-rack-name" title={`rack ${name}`}>
-              {(nodes.length > 1 || !plan.compact) && <small>rack</small>} <span>{name}</span>
-            </span>
+            <Actor view={view} name={rackTarget(name)} class="cv-rack-name" about={[]}>
+              {(nodes.length > 1 || !plan.compact) && <small>{label("picture.rack")}</small>} <b>{name}</b>
+            </Actor>
           )}
         </div>
       ))}
       <div class="cv-row cv-axis">
         <span />
         {columns.map((column, index) => (
-          <Axis key={index} {...column} />
+          <Axis key={index} view={view} column={column} isFirst={column === columns.find(hasLeader)} />
         ))}
         {grid !== undefined && <GridFooter grid={grid} />}
       </div>
       {block.readers.map((row) => (
         <Reader
           key={row.group === undefined ? row.consumer?.name : `group ${row.group.name}`}
-          {...{ row, columns, grid }}
-          isCutOff={cutOff.has(row.consumer?.name ?? "")}
+          {...{ view, row, columns, grid }}
         />
       ))}
+      <Controllers view={view} block={block} />
     </section>
   );
+}
+
+const hasLeader = ({ partition }: Column) => partition.leader !== null;
+
+function columnOf(partition: PartitionState, shown: readonly PartitionState[], width: number, view: View): Column {
+  if (partition.room !== undefined) return { partition, scale: letterScaleOf(partition, width, view) };
+  const siblings = shown.filter(({ topic }) => topic === partition.topic);
+  const inset = view.plan.compact ? view.plan.sizes.inset : 0;
+  return { partition, scale: scaleOf(partition, width - inset, Math.max(...siblings.map(logEndOf))) };
 }
 
 /** Returns the partitions to show as logs: all if they fit, otherwise the chosen one and its neighbours. */
@@ -103,180 +107,12 @@ function detailedPartitions({ partitions, brokers, readers }: Block, focus: stri
   const worst = () => byHealth(partitions, brokers).slice(0, -1).flat()[0];
   const read = () =>
     named(readers.map(({ consumer, group }) => group?.committed[0] ?? consumer?.positions[0]).find(Boolean)?.partition);
-  const first = named(focus) ?? worst() ?? read() ?? partitions[0];
+  // Among letters, the newest topic is the one that a student has just created.
+  const lastTopic = partitions.findLast(({ room }) => room !== undefined)?.topic;
+  const newest = partitions.find(({ topic }) => topic === lastTopic);
+  const first = named(focus) ?? newest ?? worst() ?? read() ?? partitions[0];
   if (count === 1) return [first];
   const others = partitions.filter((partition) => partition !== first);
   const isSibling = ({ topic }: PartitionState) => topic === first.topic;
   return [first, ...others.filter(isSibling), ...others.filter((other) => !isSibling(other))].slice(0, count);
-}
-
-interface HeadingProps {
-  readonly partition: PartitionState;
-  /** The partitions that can take its place. */
-  readonly choices?: readonly PartitionState[];
-  readonly width: number;
-  readonly isFocus: boolean;
-  readonly onFocus: (partition: string) => void;
-}
-
-function Heading({ partition, choices, width, isFocus, onFocus }: HeadingProps) {
-  const { cluster, isr, minIsr = 1, leader, replicas } = partition;
-  const name = shortenNumbered(localName(partition.name, cluster), Math.floor((width - 4.4) / CHAR_WIDTH));
-  // Hundreds of options would take most of the time of a seek.
-  const names = choices?.map(({ name }) => name);
-  const options = useMemo(
-    () => (
-      <>
-        {names?.map((name) => (
-          <option key={name} value={name}>
-            {localName(name, cluster)}
-          </option>
-        ))}
-      </>
-    ),
-    [names?.join()],
-  );
-  const room = (width - name.length * CHAR_WIDTH) / SMALL;
-  const all = replicas.map(({ broker }) => broker);
-  // A narrow heading keeps the brackets only around a single broker, which could be taken for a size.
-  const isNarrow = `ISR ${formatIsr(all)}`.length * ISR_CHAR_WIDTH > room;
-  const isrText = (brokers: readonly number[]) =>
-    `ISR ${isNarrow && brokers.length > 1 ? formatIsr(brokers).slice(1, -1) : formatIsr(brokers)}`;
-  const members = isrText(isr);
-  const texts = isBelowMinIsr(partition)
-    ? [
-        `${members}: fewer than min.insync.replicas=${minIsr}`,
-        `${members}, needs ${minIsr} replicas`,
-        `ISR < min ${minIsr}`,
-      ]
-    : [...(minIsr > 1 ? [`${members} · min.insync.replicas=${minIsr}`] : []), members];
-  // Room for the whole ISR, which may reach into the gap. So the name keeps its width when a replica leaves.
-  const reserved = Math.min(width / 2, isrText(all).length * ISR_CHAR_WIDTH * SMALL - SIZES.gap);
-  const state = leader === null ? "no leader" : fitting(room, ...texts) || texts.at(-1);
-  return (
-    <div class="cv-heading">
-      {choices === undefined ? (
-        <button type="button" title={partition.name} aria-current={isFocus} onClick={() => onFocus(partition.name)}>
-          {name}
-        </button>
-      ) : (
-        <select
-          aria-label="Partition to show"
-          value={partition.name}
-          onChange={(event) => onFocus(event.currentTarget.value)}
-        >
-          {options}
-        </select>
-      )}
-      <div class="cv-heading-text" style={`min-width:${reserved.toFixed(1)}em`}>
-        <div>
-          <small class={classes("strong", leader === null || isr.length < replicas.length ? "bad" : "edge")}>
-            {state}
-          </small>
-        </div>
-      </div>
-    </div>
-  );
-}
-
-/** Returns what is wrong with a node, the most important first. */
-function troublesOf({ status, fenced, faults = [] }: NodeState, isCutOff: boolean): string[] {
-  return [STATUS_TEXT[status], isCutOff && "link cut", fenced && "fenced", ...faults].flatMap((text) => text || []);
-}
-
-interface BrokerProps extends Pick<Props, "block" | "plan"> {
-  readonly node: NodeState;
-  readonly columns: readonly Column[];
-  readonly isCutOff: boolean;
-}
-
-function Broker({ node, block, columns, plan: { compact }, isCutOff }: BrokerProps) {
-  const troubles = troublesOf(node, isCutOff);
-  const actor = useMemo(
-    () => <BrokerName node={node} troubles={troubles} compact={compact} />,
-    [node.status, node.rack, troubles.join(), compact],
-  );
-  const isCounted = node.status === "dead" && block.partitions.some(({ isr }) => isr.includes(node.id));
-  return (
-    <div
-      class={classes(
-        "cv-row cv-box cv-broker",
-        `cv-${node.status}`,
-        isCounted && "cv-counted",
-        isCutOff && "cv-cut-off",
-      )}
-      data-port={portOf(node.name)}
-    >
-      {actor}
-      {columns.map((column, index) => {
-        const replica = column.partition.replicas.find(({ broker }) => broker === node.id);
-        if (replica === undefined) return index < columns.length - 1 && <div key={index} />;
-        return <ReplicaLog key={index} {...column} {...{ replica, compact }} brokers={block.brokers} />;
-      })}
-    </div>
-  );
-}
-
-function BrokerName({ node, troubles, compact }: { node: NodeState; troubles: readonly string[]; compact: boolean }) {
-  // One line has room for a symbol only.
-  const note = compact
-    ? fitting(1.3, troubles[0]?.split(" ")[0] ?? "", "!")
-    : fitting(8.8, troubles.join(", "), ...troubles);
-  const about = [node.status, node.rack && `rack ${node.rack}`, ...troubles.slice(node.status === "running" ? 0 : 1)];
-  return (
-    <Actor name={node.name} class="cv-name" about={about}>
-      <b>{localName(node.name, node.cluster)}</b> <small class="bad strong">{note || troubles[0]}</small>
-    </Actor>
-  );
-}
-
-function Controllers({
-  block: { cluster, controllers },
-  width,
-  cutOff,
-}: Pick<Props, "block" | "cutOff"> & { width: number }) {
-  const hasObservers = controllers.some(({ controller }) => controller === "observer");
-  const hasActive = controllers.some(({ controller }) => controller === "active");
-  const room = (width - (cluster === undefined ? 0 : SIZES.name)) / controllers.length;
-  const isSpacious = room >= 14;
-  return (
-    <div class="cv-controllers" data-port={portOf(...controllers.flatMap(({ name, broker }) => (broker ? [] : name)))}>
-      {cluster !== undefined && <b class="cv-cluster">{cluster}</b>}
-      {!isSpacious && room >= 8 && hasActive && <small class="soft">controllers</small>}
-      {controllers.map((node) => {
-        const troubles = troublesOf({ ...node, fenced: false }, cutOff.has(node.name));
-        const role = node.controller === "voter" && !hasObservers && !isSpacious ? "" : node.controller;
-        const fullNote = [node.controller === "observer" || troubles.length === 0 ? role : "", troubles[0]]
-          .filter(Boolean)
-          .join(" ");
-        // The symbol of a status stands for its word, so that the id stays whole.
-        const isCrowded = room - (hasActive ? 0 : NONE_ACTIVE_WIDTH / controllers.length) < 7.5;
-        const note = isCrowded && troubles.length > 0 ? fitting(1.3, troubles[0].split(" ")[0], "!") : fullNote;
-        return (
-          <div
-            key={node.name}
-            class={classes(
-              "cv-box",
-              `cv-${node.controller}`,
-              `cv-${node.status}`,
-              cutOff.has(node.name) && "cv-cut-off",
-            )}
-          >
-            <Actor
-              name={node.name}
-              about={[
-                `${node.controller} controller`,
-                node.status,
-                ...troubles.slice(node.status === "running" ? 0 : 1),
-              ]}
-            >
-              <b>{isSpacious ? `controller-${node.id}` : node.id}</b>{" "}
-              <small class={classes(troubles.length > 0 && "bad strong")}>{note}</small>
-            </Actor>
-          </div>
-        );
-      })}
-      {!hasActive && controllers.length > 0 && <small class="bad strong">none is active</small>}
-    </div>
-  );
 }

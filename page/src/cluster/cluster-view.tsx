@@ -1,108 +1,82 @@
-/** Draws a snapshot of clusters and their clients. It knows nothing of films or of time. */
+/** Draws a snapshot of clusters and their clients. The course, Details and the live page all use this view. */
 
+import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { formatList, pluralize } from "../run/format.ts";
-import { type Actions, ActionsContext, Menu, possibleActs, targetsOf } from "./actor.tsx";
-import { type Block, blocksOf } from "./blocks.ts";
-import { Cards, cardsOf } from "./cards.tsx";
-import { ClusterBlock } from "./cluster-block.tsx";
-import { cutOff, cutsOf, describeCut } from "./cuts.ts";
-import { type Box, type Plan, planOf, type Shape, SIZES, shapeKey } from "./plan.ts";
-import type { Act, ClusterState } from "./state.ts";
-import { classes } from "./text.ts";
+import { label } from "../labels.ts";
+import { type MenuAct, possibleActs, targetsOf } from "./acts.ts";
+import { cutOff, cutsOf } from "./cuts.ts";
+import { Drawing, shapeOf } from "./drawing.tsx";
+import { Menu } from "./menu.tsx";
+import { type Parts, USUAL_PARTS } from "./parts.ts";
+import { type Box, type Plan, planOf, type Shape, shapeKey } from "./plan.ts";
+import { letterPlanOf } from "./plan-letters.ts";
+import type { ClusterState, LinkFault } from "./state.ts";
+import type { Actions, View } from "./view.ts";
 import { Wires } from "./wires.tsx";
 
 export interface ClusterViewProps {
   readonly state: ClusterState;
+  readonly parts?: Parts;
   /** Snapshots of other moments, which get the same layout. Keep the array's identity. */
   readonly samples?: readonly ClusterState[];
+  /** The parts of all those moments, if they differ. Keep the set's identity. */
+  readonly sampleParts?: Parts;
   /** The name of the partition that is shown as logs even if not all fit. */
   readonly focus?: string;
   readonly onFocus?: (partition: string) => void;
-  /** Without it, nodes and clients have no menu. */
-  readonly onAct?: (act: Act) => void;
+  /** Without it, nodes, racks and clients have no menu. */
+  readonly onAct?: (act: MenuAct) => void;
   /** Returns false for an act that the menu must not offer. */
-  readonly can?: (act: Act) => boolean;
+  readonly can?: (act: MenuAct) => boolean;
+  /** Returns false for an act that the menu has under "More". */
+  readonly isUpFront?: (act: MenuAct) => boolean;
+  readonly isMoving?: boolean;
+  /** What is drawn over the cluster. It finds processes and cells by their `data-place`. */
+  readonly children?: ComponentChildren;
 }
-
-const SIZE_VARIABLES = Object.entries(SIZES)
-  .map(([name, size]) => `--cv-${name}:${size}em`)
-  .join(";");
 
 export function ClusterView(props: ClusterViewProps) {
   const [frame, box] = useBox();
   return (
-    <section ref={frame} class="cv-frame" aria-label="Cluster">
+    <section ref={frame} class="cv-frame" aria-label={label("picture.cluster")} aria-busy={props.isMoving}>
       {box !== null && <Contents {...props} box={box} />}
     </section>
   );
 }
 
-function Contents({ state, samples, focus, onFocus, onAct, can = () => true, box }: ClusterViewProps & { box: Box }) {
-  const [chosen, choose] = useState<string>();
+type ContentsProps = ClusterViewProps & { readonly box: Box };
+
+function Contents(props: ContentsProps) {
+  const { state, parts = USUAL_PARTS, focus, onFocus, onAct, can = () => true, isUpFront } = props;
+  const [chosen, setChosen] = useState<string>();
   const [menu, setMenu] = useState<{ name: string; button: HTMLElement }>();
-  const [blocks, cards, cuts] = [blocksOf(state, focus ?? chosen), cardsOf(state), cutsOf(state.links)];
-  const plan = usePlan({ blocks, cards: cards.length }, samples, box);
-  const isolated = cutOff(cuts);
-  const flights = state.flights ?? [];
-  const hasWires = cuts.length + flights.length > 0;
-  const captions = cuts.map((cut) => describeCut(cut, state.nodes)).join(" · ");
-  const targets = onAct === undefined ? [] : targetsOf(state, can);
-  // A new value would render every name again.
-  const actions = useMemo(
-    (): Actions => ({
-      targets,
-      opened: menu?.name,
-      toggle: (name, button) => setMenu(menu?.button === button ? undefined : { name, button }),
-    }),
-    [JSON.stringify(targets), menu],
-  );
-  const select = (partition: string) => {
-    choose(partition);
+  const shape = shapeOf(state, parts, focus ?? chosen);
+  const plan = usePlan(shape, props.sampleParts ?? parts, props);
+
+  const actions: Actions | undefined = onAct && {
+    targets: targetsOf(state, can),
+    opened: menu?.name,
+    toggle: (name, button) => setMenu(menu?.button === button ? undefined : { name, button }),
+  };
+  const choose = (partition: string) => {
+    setChosen(partition);
     onFocus?.(partition);
   };
+
+  const view = { state, plan, parts, actions, cutOff: cutOff(cutsOf(state.links)) };
+  const cuts = cutsOf(wiredLinks(view));
+  const flights = state.flights ?? [];
   return (
     <>
-      <div
-        class={classes(
-          "cv",
-          plan.beside ? "cv-beside" : "cv-above",
-          plan.corner > 0 && "cv-corner",
-          plan.compact && "cv-compact",
-          hasWires && "cv-wired",
-        )}
-        style={`font-size:${plan.font}rem;--per-row:${plan.blocksPerRow};--corner:${plan.corner}em;--stretch:${plan.stretch}em;--margin:${plan.margin}em;${SIZE_VARIABLES}`}
-      >
-        <ActionsContext.Provider value={actions}>
-          {cards.length > 0 && <Cards cards={cards} plan={plan} cutOff={isolated} />}
-          <div class="cv-blocks">
-            {blocks.map((block) => {
-              const isHere = (name?: string) => block.partitions.some((partition) => partition.name === name);
-              const shown = [focus, chosen].find(isHere);
-              return (
-                <ClusterBlock
-                  key={block.cluster}
-                  {...{ block, plan }}
-                  focus={shown}
-                  onFocus={select}
-                  cutOff={isolated}
-                />
-              );
-            })}
-          </div>
-        </ActionsContext.Provider>
-        <p class="cv-footer" title={captions}>
-          <span class="bad strong">{captions}</span>{" "}
-          <small class="soft">{notShown(blocks, cards.length - plan.cards)}</small>
-        </p>
-        {hasWires && <Wires cuts={cuts} flights={flights} />}
-      </div>
+      <Drawing view={view} shape={shape} focus={{ names: [focus, chosen], isShared: onFocus !== undefined, choose }}>
+        {cuts.length + flights.length > 0 && <Wires cuts={cuts} flights={flights} />}
+        {props.children}
+      </Drawing>
       {menu !== undefined && onAct !== undefined && (
         <Menu
           key={menu.name}
-          {...menu}
+          {...{ ...menu, onAct, isUpFront }}
           acts={possibleActs(state, menu.name).filter(can)}
-          onAct={onAct}
           onClose={() => setMenu(undefined)}
         />
       )}
@@ -110,28 +84,25 @@ function Contents({ state, samples, focus, onFocus, onAct, can = () => true, box
   );
 }
 
-/** Keeps the plan of every shape, because seeks go back and forth between the few that a run has. */
-function usePlan(shape: Shape, samples: readonly ClusterState[] | undefined, box: Box): Plan {
-  const { plans, others } = useMemo(() => {
-    const shapes = (samples ?? []).map((state) => ({ blocks: blocksOf(state), cards: cardsOf(state).length }));
-    const distinct = new Map(shapes.map((other) => [shapeKey(other), other]));
-    return { plans: new Map<string, Plan>(), others: [...distinct.values()] };
-  }, [samples, box]);
-  const key = shapeKey(shape);
-  const plan = plans.get(key) ?? planOf(shape, others, box);
-  plans.set(key, plan);
-  return plan;
+/** Returns the faults that need a wire. Where each broker has a line to the controllers, that shows theirs. */
+function wiredLinks({ state: { nodes, links }, plan }: View): readonly LinkFault[] {
+  if (plan.sizes.bus === 0) return links;
+  return links.filter(({ from, to }) => !nodes.some(({ name, broker }) => !broker && (name === from || name === to)));
 }
 
-function notShown(blocks: readonly Block[], cards: number): string {
-  const sum = (countOf: (block: Block) => number) => blocks.reduce((sum, block) => sum + countOf(block), 0);
-  const [brokers, readers] = [sum((block) => block.hiddenBrokers), sum((block) => block.hiddenReaders)];
-  const parts = [
-    brokers > 0 && pluralize(brokers, "broker"),
-    readers > 0 && pluralize(readers, "consumer"),
-    cards > 0 && pluralize(cards, "producer or group", "producers or groups"),
-  ].flatMap((part) => part || []);
-  return parts.length === 0 ? "" : `Not shown: ${formatList(parts)}`;
+/** Keeps the plan of every shape, because seeks go back and forth between the few that a run has. */
+function usePlan(shape: Shape, parts: Parts, { state, samples, box }: ContentsProps): Plan {
+  const { plans, others } = useMemo(
+    () => ({ plans: new Map<string, Plan>(), others: (samples ?? []).map((sample) => shapeOf(sample, parts)) }),
+    [samples, parts, box],
+  );
+  const distinct = () => [...new Map(others.map((other) => [shapeKey(other), other])).values()];
+  const key = shapeKey(shape);
+  const plan =
+    plans.get(key) ??
+    (state.hasLetters ? letterPlanOf([shape, ...others], box, parts) : planOf(shape, distinct(), box));
+  plans.set(key, plan);
+  return plan;
 }
 
 /** Measures the element that gets the returned ref. On a narrow screen the page scrolls, so any height fits. */

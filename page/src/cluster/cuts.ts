@@ -1,6 +1,7 @@
 /** Groups the faults of single links into cuts with two sides. */
 
-import type { LinkFault, NodeState } from "./state.ts";
+import { label } from "../labels.ts";
+import type { ClusterState, LinkFault, NodeState } from "./state.ts";
 import { listSome } from "./text.ts";
 
 export interface Cut {
@@ -42,6 +43,17 @@ export function describeCut({ kind, oneWay, from, to }: Cut, nodes: readonly Nod
     const covered = new Set(whole.flatMap(members));
     return listSome([...whole, ...names.filter((name) => !covered.has(name))], 3);
   };
-  if (kind === "slow") return `Slow: ${side(from)} ${oneWay ? "→" : "↔"} ${side(to)}`;
-  return oneWay ? `Cut: nothing gets from ${side(from)} to ${side(to)}` : `Cut: ${side(from)} cannot reach ${side(to)}`;
+  const sides = { from: side(from), to: side(to) };
+  if (kind === "slow") return label(oneWay ? "picture.caption.slow_one_way" : "picture.caption.slow", sides);
+  return label(oneWay ? "picture.caption.cut_one_way" : "picture.caption.cut", sides);
+}
+
+/** Returns the fault between a broker and the active controller. While none is active, all controllers must share it. */
+export function controllerLinkOf({ nodes, links }: ClusterState, broker: string): LinkFault["kind"] | undefined {
+  const active = nodes.filter(({ controller }) => controller === "active");
+  const controllers = active.length > 0 ? active : nodes.filter(({ controller }) => controller !== undefined);
+  const own = links.filter(({ from, to }) => from === broker || to === broker);
+  const affects = (kind: string, name: string) =>
+    name !== broker && own.some((link) => link.kind === kind && (link.from === name || link.to === name));
+  return (["cut", "slow"] as const).find((kind) => controllers.every(({ name }) => affects(kind, name)));
 }

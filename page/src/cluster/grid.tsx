@@ -1,16 +1,25 @@
 /** Many partitions at once: a column for each, the affected ones first, and a mark for each replica. */
 
+import { type LabelKey, label } from "../labels.ts";
 import { formatCount } from "../run/format.ts";
-import { type Brokers, byHealth, HEALTHS, type ReplicaRole, roleOf } from "./health.ts";
+import { type Brokers, byHealth, type ReplicaRole, roleOf } from "./health.ts";
 import { SMALL } from "./offset-scale.ts";
 import type { NodeState, PartitionState } from "./state.ts";
-import { fitting, localName } from "./text.ts";
+import { countLabel, fitting, localName } from "./text.ts";
 
 /** The narrowest and the widest column, in em. */
 const [MIN_COLUMN, MAX_COLUMN] = [0.07, 1.2];
 
 /** The height of each role's mark, in the units of the drawing. It tells the roles apart without colour. */
 const HEIGHTS = { leader: 12, "in-sync": 8, away: 12, out: 4 };
+
+/** In the order of `HEALTHS`. */
+const TROUBLES: readonly LabelKey[] = [
+  "picture.grid.offline",
+  "picture.grid.below_min_isr",
+  "picture.grid.under_replicated",
+  "picture.grid.replica_down",
+];
 
 export interface Grid {
   readonly width: number;
@@ -39,18 +48,18 @@ export function gridOf(
     columns: Math.max(shown.length, width / MAX_COLUMN),
     shown,
     all,
-    troubles: counts.flatMap((count, index) => (count > 0 ? `${formatCount(count)} ${HEALTHS[index]}` : [])),
+    troubles: counts.flatMap((count, index) => (count > 0 ? countLabel(TROUBLES[index], count) : [])),
     affected: counts.reduce((sum, count) => sum + count, 0),
     detailed: detailed.map((partition) => shown.indexOf(partition)).filter((column) => column >= 0),
   };
 }
 
 export function GridHeading({ grid: { all, affected, width } }: { grid: Grid }) {
-  const [some, total] = [formatCount(affected), formatCount(all.length)];
-  const texts =
+  const keys: LabelKey[] =
     affected === 0
-      ? [`${total} partitions, all healthy`, `${total} partitions`, `all ${total}`]
-      : [`${some} of ${total} partitions affected`, `${some} of ${total} affected`, `${some} of ${total}`];
+      ? ["picture.grid.healthy_long", "picture.grid.healthy", "picture.grid.healthy_short"]
+      : ["picture.grid.affected_long", "picture.grid.affected", "picture.grid.affected_short"];
+  const texts = keys.map((key) => label(key, { count: formatCount(affected), total: formatCount(all.length) }));
   return (
     <div class="cv-heading-text">
       <div>
@@ -61,12 +70,18 @@ export function GridHeading({ grid: { all, affected, width } }: { grid: Grid }) 
 }
 
 export function GridFooter({ grid: { all, shown, troubles, width } }: { grid: Grid }) {
-  const hidden = all.length > shown.length ? [`${formatCount(all.length - shown.length)} not drawn`] : [];
+  const hidden = all.length > shown.length ? [countLabel("picture.grid.not_drawn", all.length - shown.length)] : [];
   const full = [...troubles, ...hidden].join(", ");
   return (
     <div class="cv-labels cv-grid-footer" title={full}>
       <span class="soft">
-        {fitting(width / SMALL, full, ...hidden, ...troubles, hidden.length > 0 ? `first ${shown.length}` : "")}
+        {fitting(
+          width / SMALL,
+          full,
+          ...hidden,
+          ...troubles,
+          hidden.length > 0 ? countLabel("picture.grid.first", shown.length) : "",
+        )}
       </span>
     </div>
   );
@@ -78,14 +93,14 @@ interface DrawingProps {
   /** The brokers whose rows the drawing covers. */
   readonly rows: readonly NodeState[];
   readonly compact: boolean;
-  readonly onFocus: (partition: string) => void;
+  readonly onFocus?: (partition: string) => void;
 }
 
 /** Draws the marks of several brokers across their rows. A drawing for each row would take a third of a seek. */
 export function GridDrawing({ grid, brokers, rows, compact, onFocus }: DrawingProps) {
   const pitch = compact ? 18 : 26;
   const height = rows.length * pitch;
-  const { paths, label } = marksOf(grid, brokers, rows, pitch);
+  const { paths, description } = marksOf(grid, brokers, rows, pitch);
   const partitionAt = (event: MouseEvent) => {
     const { left, width } = (event.currentTarget as Element).getBoundingClientRect();
     return grid.shown[Math.floor(((event.clientX - left) / width) * grid.columns)];
@@ -95,10 +110,10 @@ export function GridDrawing({ grid, brokers, rows, compact, onFocus }: DrawingPr
     <div
       class="cv-grid"
       role="img"
-      aria-label={label}
+      aria-label={description}
       onClick={(event) => {
         const partition = partitionAt(event);
-        if (partition !== undefined) onFocus(partition.name);
+        if (partition !== undefined) onFocus?.(partition.name);
       }}
       onMouseMove={(event) => {
         const partition = partitionAt(event);
@@ -138,9 +153,8 @@ function marksOf({ shown, affected }: Grid, brokers: Brokers, nodes: readonly No
       paths[!isPale ? role : role === "leader" ? "paleLeader" : "paleInSync"] += move + row.lines[role];
     }
   });
-  const label = [...rows.values()].map(
-    ({ name, counts }) =>
-      `${name} leads ${counts.leader}, follows ${counts["in-sync"]}, ${counts.out} out of the ISR, ${counts.away} in the ISR while down`,
+  const lines = [...rows.values()].map(({ name, counts: { leader, "in-sync": follows, out, away } }) =>
+    label("picture.grid.broker", { name, leads: leader, follows, out, away }),
   );
-  return { paths, label: `Partitions: ${label.join("; ")}` };
+  return { paths, description: label("picture.grid", { brokers: lines.join("; ") }) };
 }

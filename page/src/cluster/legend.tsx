@@ -13,6 +13,8 @@ const middle = (kind: string) => <i class={kind} style="left:50%" />;
 const SYMBOLS: readonly (readonly [string, string, ComponentChildren])[] = [
   ["a record with its key; those before it are drawn as one bar", "", whole("cv-kept", "k3")],
   ["the leader's log", "cv-leads", whole("cv-kept")],
+  ["a frame surrounds the replicas that are in sync", "", whole("cv-frame-sample")],
+  ["records that are not on the disk yet", "", [whole("cv-kept"), whole("cv-unflushed")]],
   ["a replica that is out of the ISR", "cv-out", whole("cv-kept")],
   [
     "the high watermark; the records after it are not on all of the ISR yet",

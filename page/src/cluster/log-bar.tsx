@@ -5,11 +5,22 @@
  * component for each would add to its time.
  */
 
+import { type LabelKey, label } from "../labels.ts";
 import { formatCount } from "../run/format.ts";
-import { type Brokers, type ReplicaRole, roleOf } from "./health.ts";
+import type { ReplicaRole } from "./health.ts";
 import { type Label, type OffsetScale, placeLabels, SMALL } from "./offset-scale.ts";
 import type { LogState, OffsetRange, PartitionState, ReplicaState } from "./state.ts";
-import { CHAR_WIDTH, classes, describeRecord, fitting, localName, recordLabel, shortenNumbered } from "./text.ts";
+import {
+  CHAR_WIDTH,
+  classes,
+  countLabel,
+  describeRecord,
+  fitting,
+  localName,
+  recordLabel,
+  shortenNumbered,
+} from "./text.ts";
+import type { View } from "./view.ts";
 
 /** A partition that is shown as logs. */
 export interface Column {
@@ -20,59 +31,68 @@ export interface Column {
 /** Only the latest aborted transactions are drawn; the earlier ones would be thinner than a pixel. */
 const MAX_TRANSACTIONS = 30;
 
-interface Props extends Column {
+interface Props {
+  readonly view: View;
+  readonly column: Column;
   readonly replica: ReplicaState;
-  readonly brokers: Brokers;
-  readonly compact: boolean;
+  readonly role: ReplicaRole;
 }
 
-export function ReplicaLog({ partition, scale, replica, brokers, compact }: Props) {
-  const role = roleOf(partition, replica, brokers);
+export function LogBar({ view: { plan, parts }, column: { partition, scale }, replica, role }: Props) {
   const { log } = replica;
-  const roles = roleTexts(partition, replica, role);
-  const end = log === undefined ? "" : `ends at ${formatCount(log.end)}`;
-  const removed = log?.truncated && formatCount(log.truncated.next - log.truncated.first);
-  const removal = removed && (log.truncated?.byDisk ? `${removed} lost on disk` : `${removed} truncated`);
-  const facts = [removal && `${removal} · ${end}`, removal, end, log && formatCount(log.end)].flatMap(
-    (text) => text || [],
-  );
-  const room = scale.width / SMALL;
-  const fact = fitting(room - 0.62 * roles[1].length - 1, ...facts);
-  const description = [localName(partition.name, partition.cluster), roles[0], removal, end].filter(Boolean).join(", ");
+  const roles = parts.has("roles") ? roleTexts(partition, replica, role) : ["", "", ""];
+  const star = parts.has("roles") && partition.leader === replica.broker ? "★ " : "";
+  const hasEnd = log !== undefined && parts.has("offsets");
+  const end = hasEnd && label("picture.log.end", { offset: formatCount(log.end) });
+  const unflushed = parts.has("disk") && log?.flushed !== undefined ? { first: log.flushed, next: log.end } : undefined;
+  const warning = warningOf(log, unflushed);
+  const facts = [warning && end && `${warning} · ${end}`, warning, end, hasEnd && formatCount(log.end)];
+
+  const room = scale.width / SMALL - CHAR_WIDTH * star.length - 1;
+  const fact = fitting(room - CHAR_WIDTH * roles[1].length, ...facts.flatMap((text) => text || []));
+  const description = [localName(partition.name, partition.cluster), roles[0], warning, end].filter(Boolean).join(", ");
   const isBad = role === "out" || role === "away" || replica.staleLeader;
   return (
-    <div
-      class={classes("cv-replica", `cv-${role}`, partition.leader === replica.broker && "cv-leads")}
-      role="img"
-      aria-label={description}
-      title={description}
-    >
+    <div class="cv-bar" role="img" aria-label={description} title={description}>
       <div class="cv-caption">
         <span class={classes("cv-role", isBad && "bad")}>
-          {compact ? roles[2] : fitting(room - 0.62 * fact.length - 1, ...roles)}
+          {plan.compact ? roles[2] : star + fitting(room - CHAR_WIDTH * fact.length, ...roles)}
         </span>
-        {!compact && <span class={classes(!!removal && fact.startsWith(removal) && "bad")}>{fact}</span>}
+        {!plan.compact && <span class={classes(!!warning && fact.startsWith(warning) && "bad")}>{fact}</span>}
       </div>
       <div class="cv-log">
         {[
           ...(log === undefined ? [] : contentsOf(partition, scale, log)),
+          unflushed && bar(scale, unflushed, "cv-unflushed"),
           line(scale, partition.lastStableOffset, "cv-stable"),
-          line(scale, partition.highWatermark, "cv-watermark"),
+          parts.has("high_watermark") && line(scale, partition.highWatermark, "cv-watermark"),
         ]}
       </div>
     </div>
   );
 }
 
+function warningOf(log: LogState | undefined, unflushed: OffsetRange | undefined): string | undefined {
+  if (log?.truncated !== undefined) {
+    const { first, next, byDisk } = log.truncated;
+    return countLabel(byDisk ? "picture.log.lost_on_disk" : "picture.log.truncated", next - first);
+  }
+  const count = unflushed === undefined ? 0 : unflushed.next - unflushed.first;
+  return count > 0 ? countLabel("picture.log.unflushed", count) : undefined;
+}
+
 /** Returns a long, a short and a very short text. */
-function roleTexts({ leader, epoch }: PartitionState, replica: ReplicaState, role: ReplicaRole): string[] {
-  if (replica.staleLeader) return ["acts as leader, but is not", "old leader", "zombie"];
-  if (role === "leader") return [`leader in epoch ${epoch}`, "leader", "leader"];
-  if (role === "in-sync") return ["in sync", "in sync", "in sync"];
-  if (role === "out") return ["out of the ISR", "out", "out"];
+function roleTexts({ leader, epoch = 0 }: PartitionState, replica: ReplicaState, role: ReplicaRole): string[] {
+  const texts = (...keys: LabelKey[]) => keys.map((key) => label(key, { epoch: String(epoch) }));
+  if (replica.staleLeader)
+    return texts("picture.role.old_leader_long", "picture.role.old_leader", "picture.role.old_leader_short");
+  if (role === "leader") return texts("picture.role.leader_long", "picture.role.leader", "picture.role.leader");
+  if (role === "in-sync") return texts("picture.role.in_sync", "picture.role.in_sync", "picture.role.in_sync");
+  if (role === "out")
+    return texts("picture.role.out_of_sync_long", "picture.role.out_of_sync_short", "picture.role.out_of_sync_short");
   return leader === replica.broker
-    ? ["still the leader", "still leader", "leader"]
-    : ["still in the ISR", "still in ISR", "in ISR"];
+    ? texts("picture.role.still_leader_long", "picture.role.still_leader", "picture.role.leader")
+    : texts("picture.role.still_in_isr_long", "picture.role.still_in_isr", "picture.role.still_in_isr_short");
 }
 
 function contentsOf(partition: PartitionState, scale: OffsetScale, log: LogState) {
@@ -178,27 +198,39 @@ function kindAt(partition: PartitionState, log: LogState, offset: number): strin
 
 /** `length` includes the cells in which the stretch continues. A bare number stands beside them, and does not. */
 export function stretchTexts({ first, next, kind }: Stretch, length: number, log: LogState): string[] {
-  const [count, own] = [formatCount(length), formatCount(next - first)];
-  const epoch = epochAt(log, first);
-  if (kind === "cv-gone") return [`${count} deleted`, "deleted"];
+  const own = formatCount(next - first);
+  const texts = (count: string, ...keys: LabelKey[]) => keys.map((key) => label(key, { count }));
+  if (kind === "cv-gone") return texts(formatCount(length), "picture.bar.deleted", "picture.bar.deleted_short");
   if (kind === "cv-compacted") {
     const { next = 0, kept = 0 } = log.compacted ?? {};
-    const [removed, left] = [formatCount(next - log.start - kept), kept > 0 ? `, ${formatCount(kept)} left` : ""];
-    return [`${removed} removed by compaction${left}`, `${removed} compacted away`, "compacted"];
+    const count = formatCount(next - log.start - kept);
+    const longest = kept > 0 ? "picture.bar.compacted_and_kept" : "picture.bar.compacted_long";
+    return [
+      label(longest, { count, kept: formatCount(kept) }),
+      ...texts(count, "picture.bar.compacted", "picture.bar.compacted_short"),
+    ];
   }
   if (kind === "cv-differs") {
     // The cells may belong to the count, which a reader cannot see. So the text says so, or leaves them out.
     const cells = length - (next - first);
     const sum = cells > 0 ? `${own} + ${formatCount(cells)}` : own;
-    return [`${sum} that the leader does not have`, `${sum} not on the leader`, `${sum} differ`, own];
+    return [...texts(sum, "picture.bar.differs_long", "picture.bar.differs", "picture.bar.differs_short"), own];
   }
-  if (kind === "cv-pending") return [`${count} above the high watermark`, `${count} above the HW`, `+${own}`];
+  if (kind === "cv-pending")
+    return [...texts(formatCount(length), "picture.bar.pending", "picture.bar.pending_short"), `+${own}`];
   if (kind === "cv-open")
-    return [`${count} after the last stable offset`, `${count} after the LSO`, `${count} unstable`, own];
+    return [...texts(formatCount(length), "picture.bar.open_long", "picture.bar.open", "picture.bar.open_short"), own];
+
   const offsets = next - first === 1 ? formatCount(first) : `${formatCount(first)}–${formatCount(next - 1)}`;
-  if (epoch === undefined) return [`offsets ${offsets}`, offsets];
+  const epoch = epochAt(log, first);
+  if (epoch === undefined) return [label("picture.bar.offsets", { offsets }), offsets];
+  const values = { offsets, epoch: String(epoch) };
   const hasSeveral = (log.epochs?.length ?? 0) > 1;
-  return [`offsets ${offsets}, epoch ${epoch}`, `${offsets}, epoch ${epoch}`, hasSeveral ? `epoch ${epoch}` : offsets];
+  return [
+    label("picture.bar.epoch_long", values),
+    label("picture.bar.epoch", values),
+    hasSeveral ? label("picture.bar.epoch_short", values) : offsets,
+  ];
 }
 
 function percent(scale: OffsetScale, em: number): string {
@@ -220,7 +252,9 @@ export function bar(scale: OffsetScale, range: OffsetRange, kind: string, key = 
 }
 
 export function line(scale: OffsetScale, offset: number | undefined, kind: string, key = kind) {
-  return offset === undefined ? null : <i key={key} class={kind} style={{ left: percent(scale, scale.x(offset)) }} />;
+  return offset === undefined ? null : (
+    <i key={key} class={kind} data-offset={offset} style={{ left: percent(scale, scale.x(offset)) }} />
+  );
 }
 
 export function labelRow(scale: OffsetScale, labels: readonly Label[]) {
@@ -235,18 +269,53 @@ export function labelRow(scale: OffsetScale, labels: readonly Label[]) {
   );
 }
 
-/** Names the lines that cross the logs above it. */
-export function Axis({ partition, scale }: Column) {
-  const { highWatermark, lastStableOffset, replicas, leader } = partition;
+/** Names the lines that cross the logs above it. Beneath letters, the first column does so for all. */
+export function Axis({
+  view: { parts },
+  column: { partition, scale },
+  isFirst,
+}: {
+  view: View;
+  column: Column;
+  isFirst: boolean;
+}) {
+  const { lastStableOffset, replicas, leader } = partition;
+  const watermark = parts.has("high_watermark") ? partition.highWatermark : undefined;
+  if (partition.room !== undefined) {
+    if (watermark === undefined || leader === null) return <div />;
+    return (
+      <div class="cv-labels">
+        {isFirst && line(scale, watermark, "cv-watermark")}
+        {isFirst && (
+          <b class="cv-watermark-name" style={{ left: percent(scale, scale.x(watermark)) }} aria-hidden="true">
+            {label("picture.high_watermark")}
+          </b>
+        )}
+        <span class="visually-hidden">{`${partition.name}, ${label("picture.axis.high_watermark", { offset: watermark })}`}</span>
+      </div>
+    );
+  }
+
   const start = replicas.find(({ broker }) => broker === leader)?.log?.start || undefined;
-  const label = (offset: number | undefined, kind: string, ...names: string[]) =>
+  const mark = (offset: number | undefined, kind: string, ...keys: LabelKey[]) =>
     offset === undefined
       ? []
-      : [{ x: scale.x(offset), kind, texts: names.map((name) => `${name} ${formatCount(offset)}`) }];
-  const labels = [
-    ...label(highWatermark, "strong", "high watermark", "high watermark", "HW"),
-    ...label(lastStableOffset, "bad strong", "last stable offset", "last stable", "LSO"),
-    ...label(start, "soft", "log start", "start", "start"),
-  ];
-  return labelRow(scale, labels);
+      : [{ x: scale.x(offset), kind, texts: keys.map((key) => label(key, { offset: formatCount(offset) })) }];
+  return labelRow(scale, [
+    ...mark(
+      watermark,
+      "strong",
+      "picture.axis.high_watermark",
+      "picture.axis.high_watermark",
+      "picture.axis.high_watermark_short",
+    ),
+    ...mark(
+      lastStableOffset,
+      "bad strong",
+      "picture.axis.last_stable_long",
+      "picture.axis.last_stable",
+      "picture.axis.last_stable_short",
+    ),
+    ...mark(start, "soft", "picture.axis.log_start", "picture.axis.log_start_short"),
+  ]);
 }

@@ -1,37 +1,32 @@
 /** The snapshot of a run as the course draws it. If the run is small, each message is in it as a letter. */
 
 import { rows } from "../film/columns.ts";
-import { type Placed, placedRecords, recordsInLog, type SentMessage, sentMessages } from "../learn/letters.ts";
-import { type Reading, readingsOf } from "../learn/readings.ts";
 import { memoize } from "../run/memoize.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { MANY_BROKERS } from "./blocks.ts";
+import { type Placed, placedRecords, recordsInLog, type SentMessage, sentMessages } from "./film/letters.ts";
 import { isDown } from "./film/processes.ts";
+import { acksAt } from "./film/producers.ts";
+import { type Reading, readingsOf } from "./film/readings.ts";
 import { clusterStateAt } from "./from-film.ts";
+import LIMITS from "./limits.json";
 import type { Chip, ClusterState, ConsumerState, LetterRoom, PartitionState, ProducerState } from "./state.ts";
 import { lengthOf } from "./text.ts";
-
-/** As many as there are letters. */
-const MAX_MESSAGES = 26;
-const MAX_PARTITIONS = 12;
-/** Of producers, and of consumers. */
-const MAX_CLIENTS = 4;
-const LETTERED_CLIENTS = ["producer", "consumer", "admin"];
 
 /** Returns true if letters can tell all that happens to the messages of a run. Otherwise it has counts and bars. */
 export function hasLetters(run: Run): boolean {
   return memoize(run, "has letters", () => {
     const { film, clients } = run;
+    const limits = LIMITS.letters;
     const isSmall =
-      run.messages.sent.length <= MAX_MESSAGES &&
-      run.partitions.length <= MAX_PARTITIONS &&
+      run.messages.sent.length <= limits.messages &&
+      run.partitions.length <= limits.partitions &&
       run.quorums.length <= 1 &&
-      film.nodes.filter(({ roles }) => roles.includes("broker")).length <= MANY_BROKERS &&
-      LETTERED_CLIENTS.every((kind) => clients.filter((client) => client.kind === kind).length <= MAX_CLIENTS) &&
-      clients.every(({ kind }) => LETTERED_CLIENTS.includes(kind));
+      film.nodes.filter(({ roles }) => roles.includes("broker")).length <= limits.brokers &&
+      limits.kinds.every((kind) => clients.filter((client) => client.kind === kind).length <= limits.clients) &&
+      clients.every(({ kind }) => limits.kinds.includes(kind));
     // Retries can put a message into a log twice.
-    if (!isSmall || longestLog(run.logs) > 2 * MAX_MESSAGES) return false;
+    if (!isSmall || longestLog(run.logs) > 2 * limits.messages) return false;
 
     const hasTransactions = run.markers.length > 0 || rows(film.transactional).length > 0;
     const removesRecords = rows(film.starts).some(({ offset }) => offset > 0) || rows(film.compactions).length > 0;
@@ -88,7 +83,11 @@ function awaitsStart(run: Run, name: string, at: Micros): boolean {
 function withSentLetters(run: Run, at: Micros, producer: ProducerState): ProducerState {
   const own = sentMessages(run).filter((message) => message.producer === producer.name && message.sent <= at);
   const answered = own.filter((message) => message.answered <= at);
-  const chip = (message: SentMessage): Chip => ({ letter: message.letter, state: stateOf(message, at) });
+  const chip = (message: SentMessage): Chip => ({
+    letter: message.letter,
+    state: stateOf(message, at),
+    isAssumed: acksAt(run.film, producer.name, message.sent) === "0",
+  });
   const pending = ({ letter }: SentMessage): Chip => ({ letter, state: "pending" });
 
   const letters = {

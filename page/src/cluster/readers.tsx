@@ -1,24 +1,30 @@
 /** The rows of consumers and groups, on the offset axes of the logs above them. */
 
-import { formatCount, pluralize } from "../run/format.ts";
+import { type LabelKey, label } from "../labels.ts";
+import { formatCount } from "../run/format.ts";
 import { Actor } from "./actor.tsx";
 import type { ReaderRow } from "./blocks.ts";
 import type { Grid } from "./grid.tsx";
 import { bar, type Column, labelRow, line } from "./log-bar.tsx";
 import type { Label } from "./offset-scale.ts";
-import type { ConsumerState } from "./state.ts";
-import { classes, fitting, localName, STATUS_TEXT, shorten } from "./text.ts";
+import type { ConsumerState, GroupState } from "./state.ts";
+import { classes, countLabel, fitting, localName, shorten, statusText, statusWord } from "./text.ts";
+import { Timer, timerOf } from "./timer.tsx";
+import type { View } from "./view.ts";
 import { portOf } from "./wires.tsx";
 
 interface Props {
   readonly row: ReaderRow;
   readonly columns: readonly Column[];
   readonly grid?: Grid;
-  readonly isCutOff: boolean;
+  readonly view: View;
 }
 
-export function Reader({ row, columns, grid, isCutOff }: Props) {
+export function Reader({ row, columns, grid, view }: Props) {
   const { consumer, group } = row;
+  if (view.state.hasLetters && group !== undefined) return <Bookmarks {...{ view, group, columns }} />;
+
+  const isCutOff = view.cutOff.has(consumer?.name ?? "");
   return (
     <div
       class={classes("cv-row cv-reader", consumer && `cv-${consumer.status}`, isCutOff && "cv-cut-off")}
@@ -27,10 +33,10 @@ export function Reader({ row, columns, grid, isCutOff }: Props) {
       {consumer === undefined ? (
         <div class="cv-actor cv-name">
           <span>{localName(group?.name ?? "", group?.cluster)}</span>{" "}
-          <small>{group?.committed.length ? "has committed" : "no commit seen"}</small>
+          <small>{label(group?.committed.length ? "picture.group.has_committed" : "picture.group.no_commit")}</small>
         </div>
       ) : (
-        <ConsumerName consumer={consumer} isCutOff={isCutOff} columns={columns} />
+        <ConsumerName consumer={consumer} view={view} columns={columns} />
       )}
       {columns.map((column, index) => (
         <Progress key={index} row={row} {...column} />
@@ -39,8 +45,8 @@ export function Reader({ row, columns, grid, isCutOff }: Props) {
         <small class="soft">
           {fitting(
             grid.width,
-            `reads ${pluralize(consumer.positions.length, "partition")}`,
-            `reads ${consumer.positions.length}`,
+            countLabel("picture.consumer.reads", consumer.positions.length),
+            countLabel("picture.consumer.reads_short", consumer.positions.length),
           )}
         </small>
       )}
@@ -48,35 +54,75 @@ export function Reader({ row, columns, grid, isCutOff }: Props) {
   );
 }
 
-function ConsumerName({
-  consumer,
-  isCutOff,
-  columns,
-}: { consumer: ConsumerState } & Pick<Props, "isCutOff" | "columns">) {
+/** A group's committed offsets beneath letters, which can be counted, so that only the lag needs a number. */
+function Bookmarks({ view, group, columns }: Pick<Props, "view" | "columns"> & { group: GroupState }) {
+  const { isSole, beside } = view.plan;
+  const name = shorten(group.name, 20);
+  const markOf = ({ partition, scale }: Column) => {
+    const offset = group.committed.find((commit) => commit.partition === partition.name)?.offset;
+    if (offset === undefined) return null;
+    const lag = Math.max(0, (partition.highWatermark ?? 0) - offset);
+    const x = Math.min(scale.width, scale.x(offset));
+    const spaceBefore = x + (isSole ? view.plan.sizes.name / 2 : 0);
+    return (
+      <div
+        class="cv-bookmark"
+        data-partition={partition.name}
+        data-offset={offset}
+        data-flipped={spaceBefore > scale.width - x}
+        style={{ left: `${x}em` }}
+      >
+        <i class="cv-position" />
+        <small>
+          {isSole && label("picture.group.continues_here", { group: name })}
+          {lag > 0 && <b class="bad">{`${isSole ? ", " : ""}${label("picture.group.lag", { lag })}`}</b>}
+        </small>
+        <span class="visually-hidden">{`${partition.name}, ${label("picture.group.committed", { offset })}`}</span>
+      </div>
+    );
+  };
+  return (
+    <div class="cv-row cv-reader cv-bookmarks" data-group={group.name}>
+      <small>{!isSole && (beside ? label("picture.group.continues", { group: name }) : name)}</small>
+      {columns.map((column, index) => (
+        <div key={index} class="cv-labels">
+          {markOf(column)}
+        </div>
+      ))}
+    </div>
+  );
+}
+
+function ConsumerName({ consumer, view, columns }: { consumer: ConsumerState } & Pick<Props, "view" | "columns">) {
+  const cut = view.cutOff.has(consumer.name) && label("picture.link.is_cut");
   const { name, status, isolation, positions, readsFrom, error, received } = consumer;
   const hasTransactions = columns.some(({ partition }) => partition.transactions?.length);
-  const source = readsFrom && `from ${shorten(localName(readsFrom, consumer.cluster), 11)}`;
+  const source =
+    readsFrom && label("picture.consumer.source", { broker: shorten(localName(readsFrom, consumer.cluster), 11) });
   const alarm =
-    (status !== "stopped" && STATUS_TEXT[status]) || (error && "✕ failed") || (isCutOff && !source && "link cut");
+    (status !== "stopped" && statusText(status)) || (error && label("picture.consumer.failed")) || (!source && cut);
   const notes = [
-    STATUS_TEXT[status],
+    statusText(status),
     source,
-    positions.length === 0 && "no partition",
+    positions.length === 0 && label("picture.consumer.no_partition"),
     (hasTransactions || isolation === "read_committed") && isolation,
-    received !== undefined && `${formatCount(received)} read`,
+    received !== undefined && countLabel("picture.count.read", received),
   ];
   const about = [
-    "consumer",
-    status,
+    label("picture.consumer"),
+    statusWord(status),
     error,
-    isCutOff && "link cut",
-    consumer.group && `group ${consumer.group}`,
+    cut,
+    consumer.group && label("picture.consumer.group", { group: consumer.group }),
     isolation,
     source,
   ];
   return (
-    <Actor name={name} class="cv-name" about={about}>
-      <b>{name}</b> <small class={classes(!!alarm && "bad strong")}>{alarm || notes.find(Boolean)}</small>
+    <Actor view={view} name={name} class="cv-name" about={about}>
+      <b data-place={name}>{name}</b>{" "}
+      <small class={classes(!!alarm && "bad strong")}>
+        {alarm || notes.find(Boolean)} <Timer view={view} timer={timerOf(view, name)} />
+      </small>
     </Actor>
   );
 }
@@ -91,25 +137,25 @@ function Progress({ row: { consumer, group }, partition, scale }: Column & { row
   const behind = Math.max(0, end - Math.max(start, offset ?? end));
   const labels: Label[] = [];
   if (offset !== undefined) {
-    const [at, lag] = [formatCount(offset), formatCount(behind)];
-    let texts = [`at ${at}`, `at ${at}`, `▲${at}`];
-    if (behind > 0) texts = [`at ${at}, ${lag} behind`, `${at}, ${lag} behind`, `▲${at}`];
+    const values = { offset: formatCount(offset), lag: formatCount(behind) };
+    let keys: LabelKey[] = ["picture.position", "picture.position"];
+    if (behind > 0) keys = ["picture.position.behind", "picture.position.behind_short"];
     // A new leader begins with the high watermark that it knew as a follower, which may be lower.
     if (offset > (partition.highWatermark ?? offset) && offset <= (partition.highestWatermark ?? 0)) {
-      texts = [
-        `at ${at}, read before the high watermark fell back`,
-        `at ${at}: HW fell back`,
-        `${at}: HW fell`,
-        `▲${at}`,
-      ];
+      keys = ["picture.position.ahead_long", "picture.position.ahead", "picture.position.ahead_short"];
     }
+    const texts = [...keys.map((key) => label(key, values)), `▲${values.offset}`];
     labels.push({ x: scale.x(offset), kind: "strong", texts });
   } else if (position !== undefined) {
-    labels.push({ x: 0, kind: "soft", texts: ["assigned"] });
+    labels.push({ x: 0, kind: "soft", texts: [label("picture.position.assigned")] });
   }
   if (committed !== undefined) {
     const at = formatCount(committed);
-    labels.push({ x: scale.x(committed) - 0.01, kind: "cv-commit-text", texts: [`committed ${at}`, `◆${at}`] });
+    labels.push({
+      x: scale.x(committed) - 0.01,
+      kind: "cv-commit-text",
+      texts: [label("picture.group.committed", { offset: at }), `◆${at}`],
+    });
   }
   const description = `${localName(partition.name, partition.cluster)}: ${labels.map(({ texts }) => texts[0]).join(", ")}`;
   return (

@@ -50,6 +50,8 @@ export interface Chip {
   readonly state: "settled" | "pending" | "lost";
   /** True if the consumer, or its group, has processed the message before. */
   readonly isRepeat?: boolean;
+  /** True if it was sent with acks=0, so that the producer only takes it as delivered. */
+  readonly isAssumed?: boolean;
 }
 
 /** The most that a log of a topic holds during the whole run, so that letters keep their places between stops. */
@@ -247,3 +249,9 @@ export type Act =
   /** `isolate` cuts the target off from all others; `heal` ends its link faults. */
   | { readonly kind: "isolate" | "heal"; readonly target: string }
   | { readonly kind: "cut"; readonly target: string; readonly other: string };
+
+/** An act that only a session of the simulator takes. There, the `target` of any act may also be `rack:NAME`. */
+export type SessionAct =
+  | { readonly kind: "cut_from_nodes" | "cut_responses" | "slow" | "wipe"; readonly target: string }
+  | { readonly kind: "heal_link"; readonly target: string; readonly other: string }
+  | { readonly kind: "hold" | "release"; readonly target: string; readonly api: string };

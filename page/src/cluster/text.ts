@@ -1,10 +1,13 @@
 /** Short, safe texts for what users have named or sent. */
 
+import { type LabelKey, label } from "../labels.ts";
 import { formatCount } from "../run/format.ts";
 import type { RecordState, Status } from "./state.ts";
 
 /** The average width of a character in em, for a wide font. Layout uses it instead of measuring. */
 export const CHAR_WIDTH = 0.62;
+/** The width of a rule such as `2 of 3, needs 2`, which has many spaces, compared with other text. */
+export const RULE_DENSITY = 0.88;
 
 /** Control characters, and those that change the direction of the text around them. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -48,11 +51,17 @@ export function recordLabel({ key, value, marker }: RecordState): string {
 }
 
 export function describeRecord(offset: number, record: RecordState | undefined): string {
-  const part = (name: string, text: string | null | undefined) =>
-    text === undefined ? "" : text === null ? `, no ${name}` : `, ${name} ${shorten(text, 60)}`;
-  if (record?.removed) return `offset ${offset}: removed by compaction`;
-  if (record?.marker !== undefined) return `offset ${offset}: ${record.marker} marker`;
-  return `offset ${offset}${part("key", record?.key)}${part("value", record?.value)}`;
+  if (record?.removed) return label("picture.record.removed", { offset });
+  if (record?.marker === "commit") return label("picture.record.commit", { offset });
+  if (record?.marker === "abort") return label("picture.record.abort", { offset });
+
+  const part = (text: string | null | undefined, present: LabelKey, absent: LabelKey) =>
+    text === undefined ? [] : [text === null ? label(absent) : label(present, { text: shorten(text, 60) })];
+  return [
+    label("picture.record.offset", { offset }),
+    ...part(record?.key, "picture.record.key", "picture.record.no_key"),
+    ...part(record?.value, "picture.record.value", "picture.record.no_value"),
+  ].join(", ");
 }
 
 /** Returns a name without the prefix of its cluster: `dc1-broker-1` and `dc1/orders-0` become `broker-1` and `orders-0`. */
@@ -64,18 +73,33 @@ export function localName(name: string, cluster: string | undefined): string {
 /** `a, b and 3 more` */
 export function listSome(items: readonly string[], limit: number): string {
   if (items.length <= limit) return items.join(", ");
-  return `${items.slice(0, limit - 1).join(", ")} and ${formatCount(items.length - limit + 1)} more`;
+  return label("picture.and_more", {
+    names: items.slice(0, limit - 1).join(", "),
+    count: formatCount(items.length - limit + 1),
+  });
+}
+
+/** Returns a label for a count, which has its thousands separated. */
+export function countLabel(key: LabelKey, count: number): string {
+  return label(key, { count: count < 1000 ? count : formatCount(count) });
 }
 
 /** The symbol tells a pause from a death without colour. */
-export const STATUS_TEXT: Readonly<Record<Status, string>> = {
-  running: "",
-  starting: "starting",
-  stopping: "stopping",
-  paused: "❚❚ paused",
-  dead: "✕ dead",
-  stopped: "■ stopped",
+const STATUSES: Readonly<Record<Status, { symbol: string; word: LabelKey }>> = {
+  running: { symbol: "", word: "picture.status.running" },
+  starting: { symbol: "", word: "picture.status.starting" },
+  stopping: { symbol: "", word: "picture.status.stopping" },
+  paused: { symbol: "❚❚ ", word: "picture.status.paused" },
+  dead: { symbol: "✕ ", word: "picture.status.dead" },
+  stopped: { symbol: "■ ", word: "picture.status.stopped" },
 };
+
+export const statusWord = (status: Status) => label(STATUSES[status].word);
+
+/** Returns the symbol and the word for a status, or "" for a process that runs. */
+export function statusText(status: Status): string {
+  return status === "running" ? "" : STATUSES[status].symbol + statusWord(status);
+}
 
 /** Returns the first of the texts that fits into `width` em, or "". */
 export function fitting(width: number, ...texts: readonly string[]): string {

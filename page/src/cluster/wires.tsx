@@ -43,10 +43,10 @@ export function Wires({ cuts, flights }: { cuts: readonly Cut[]; flights: readon
     const curves = cut.from
       .flatMap((from) => cut.to.map((to) => curveOf(from, to)))
       .filter((curve) => curve !== undefined);
-    const distinct = new Map(curves.map((curve) => [pathOf(curve), curve]));
-    // A wire to another cluster would cross the logs between.
+    // A wire to another cluster, or to the card of a consumer, would cross the logs between.
     const isNear = ([start, , , end]: Curve) => Math.abs(start[0] - end[0]) < 4;
-    if (distinct.size > MAX_WIRES || !curves.every(isNear)) continue;
+    const distinct = new Map(curves.filter(isNear).map((curve) => [pathOf(curve), curve]));
+    if (distinct.size > MAX_WIRES) continue;
     for (const [path, curve] of distinct) if (!wires.has(path)) wires.set(path, { cut, curve });
   }
   return (
@@ -116,7 +116,7 @@ function measure(view: HTMLElement): { em: number; ports: [string, Port][] } {
   const round = (pixels: number) => Math.round((pixels / em) * 20) / 20;
   const ports = [...view.querySelectorAll<HTMLElement>("[data-port]")].flatMap((box) => {
     const { left, right, top, height } = box.getBoundingClientRect();
-    const side = box.closest(".cv-beside .cv-cards") === null ? -1 : 1;
+    const side = box.closest(".cv-beside .cv-senders") === null ? -1 : 1;
     const port = { x: round((side < 0 ? left : right) - origin.left), y: round(top + height / 2 - origin.top), side };
     return (JSON.parse(box.dataset.port ?? "[]") as string[]).map((name): [string, Port] => [name, port]);
   });
@@ -124,7 +124,7 @@ function measure(view: HTMLElement): { em: number; ports: [string, Port][] } {
 }
 
 function curveBetween(a: Port, b: Port): Curve {
-  const reach = a.side === b.side ? Math.min(2.6, 0.7 + 0.26 * Math.abs(a.y - b.y)) : 1.6;
+  const reach = a.side === b.side ? Math.min(2.6, 1.25 * a.x, 0.7 + 0.26 * Math.abs(a.y - b.y)) : 1.6;
   return [
     [a.x, a.y],
     [a.x + a.side * reach, a.y],

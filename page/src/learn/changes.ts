@@ -1,13 +1,13 @@
 /** Says what has changed between a moment of a session and its end. */
 
+import { isConfirmed, recordsInLog, sentMessages } from "../cluster/film/letters.ts";
+import { readingsOf } from "../cluster/film/readings.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { hasLetters, repeats } from "../cluster/picture.ts";
 import type { ClusterState, PartitionState, ProducerState } from "../cluster/state.ts";
 import type { LabelKey } from "../labels.ts";
 import { brokerName, type Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
-import { isConfirmed, recordsInLog, sentMessages } from "./letters.ts";
-import { readingsOf } from "./readings.ts";
 import { type Statement, sentencesOf } from "./sentences.ts";
 
 /** All changes, the most important first. */

@@ -1,8 +1,8 @@
 /** Draws what is on its way, over the scene. Screen readers get the stops, and not the motion. */
 
 import { useRef } from "preact/hooks";
+import { LetterChip } from "../cluster/chip.tsx";
 import { label } from "../labels.ts";
-import { LetterChip } from "./chip.tsx";
 import { instant } from "./motion.ts";
 import type { Move } from "./moves.ts";
 

@@ -1,14 +1,16 @@
 /** The things that travel in a small run: messages, fetches, acknowledgements, commits, votes and heartbeats. */
 
+import { isConfirmed, placedRecords, recordsInLog, type SentMessage, sentMessages } from "../cluster/film/letters.ts";
 import { OUTCOME } from "../cluster/film/producers.ts";
+import { readingsOf } from "../cluster/film/readings.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
+import { cellPlace } from "../cluster/log-letters.tsx";
+import type { Letter } from "../cluster/state.ts";
 import { rows } from "../film/columns.ts";
 import { type Frame, framesBetween } from "../run/frames.ts";
 import { memoize } from "../run/memoize.ts";
 import { brokerName, nodeOf, type Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
-import { isConfirmed, type Letter, placedRecords, recordsInLog, type SentMessage, sentMessages } from "./letters.ts";
-import { readingsOf } from "./readings.ts";
 
 /** Moves that follow each other within this time belong to one exchange. */
 export const TOGETHER: Micros = 5_000;
@@ -41,11 +43,6 @@ export interface Move {
   readonly partition?: number;
   /** The follower or consumer that fetches, for a fetch and for its response. */
   readonly fetcher?: string;
-}
-
-/** Returns the name of the place at an offset of a replica. */
-export function cellPlace(partition: string, broker: string, offset: number): string {
-  return `${partition} ${broker} ${offset}`;
 }
 
 /** Returns all moves in the order of the run. The script adds the request that a copy, a read or a vote answers. */

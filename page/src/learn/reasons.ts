@@ -1,5 +1,6 @@
 /** Puts the causes that the simulator has found for each wait into a beginner's words. The page finds no cause itself. */
 
+import { sentMessages } from "../cluster/film/letters.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { hasLetters } from "../cluster/picture.ts";
 import type { FilmCause, FilmWait } from "../film/mechanism.ts";
@@ -7,7 +8,6 @@ import ENGLISH from "../labels.json";
 import { type LabelKey, type LabelValues, label } from "../labels.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { sentMessages } from "./letters.ts";
 import { type Statement, sentencesOf, wordingOf } from "./sentences.ts";
 
 const OFFSETS_TOPIC = "__consumer_offsets";

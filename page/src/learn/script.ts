@@ -3,14 +3,14 @@
  * millisecond flies for half a second, and a wait of nine seconds is a short countdown.
  */
 
+import { sentMessages } from "../cluster/film/letters.ts";
+import { readingsOf } from "../cluster/film/readings.ts";
 import { hasLetters, pictureKey } from "../cluster/picture.ts";
 import { decodeColumn } from "../film/columns.ts";
 import { memoize } from "../run/memoize.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { sentMessages } from "./letters.ts";
 import { type Move, type MoveKind, movesOf, TOGETHER } from "./moves.ts";
-import { readingsOf } from "./readings.ts";
 
 /** Times on the screen, in milliseconds. */
 const FLIGHT_MS = 650;

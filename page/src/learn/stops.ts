@@ -1,5 +1,6 @@
 /** The stops of a run in the lesson view: those that its scenario marks with `show`, or else those of its story. */
 
+import { sentMessages } from "../cluster/film/letters.ts";
 import { hasLetters } from "../cluster/picture.ts";
 import { label } from "../labels.ts";
 import { headlineOf } from "../run/headline.ts";
@@ -19,7 +20,6 @@ import {
   stepsFor,
   stepsIn,
 } from "../scenario/scenario.ts";
-import { sentMessages } from "./letters.ts";
 
 export interface Stop {
   readonly at: Micros;

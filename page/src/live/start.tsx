@@ -1,6 +1,7 @@
 /** The page of `highwater up --ui`. */
 
 import { render } from "preact";
+import { isPlainAct } from "../cluster/acts.ts";
 import { ClusterView } from "../cluster/cluster-view.tsx";
 import { takeToken } from "../server.ts";
 import { Help } from "../view/help.tsx";
@@ -151,8 +152,8 @@ function Stage({ model }: { model: Model }) {
         state={clusterStateOf(model, partitions, data ?? new Map(), ownProducer.value)}
         focus={focus?.name}
         onFocus={browse}
-        onAct={act}
-        can={(wanted) => canAct(model, wanted)}
+        onAct={(wanted) => isPlainAct(wanted) && act(wanted)}
+        can={(wanted) => isPlainAct(wanted) && canAct(model, wanted)}
       />
       {laned && <Lanes topic={laned} tails={data ?? new Map()} onOpen={browse} />}
     </>

@@ -3,17 +3,14 @@
  * inputs so far, which give the same cluster again.
  */
 
-import type { Act } from "../cluster/state.ts";
+import type { Act, SessionAct } from "../cluster/state.ts";
 import { type Failure, failureOf, type Runner } from "../runner/runner.ts";
 import type { Marks } from "./marks.ts";
 
 /** `Input` in crates/play describes these. */
 export type Input =
   | Act
-  | { readonly kind: "cut_from_nodes"; readonly target: string }
-  | { readonly kind: "slow" | "wipe" | "cut_responses"; readonly target: string }
-  | { readonly kind: "heal_link"; readonly target: string; readonly other: string }
-  | { readonly kind: "hold" | "release"; readonly target: string; readonly api: string }
+  | SessionAct
   | {
       readonly kind: "send";
       readonly target: string;

@@ -2,6 +2,7 @@
 
 import { ClusterView } from "../cluster/cluster-view.tsx";
 import { clusterStateAt, samplesOf } from "../cluster/from-film.ts";
+import { partsOf } from "../cluster/parts.ts";
 import { actsOf } from "../play/acts.ts";
 import type { Run } from "../run/run.ts";
 import { Compare } from "./compare.tsx";
@@ -24,5 +25,14 @@ export function RunStage({ run }: { run: Run }) {
     const partition = run.partitions.findIndex((partition) => partition.name === name);
     selectSubject({ kind: "isr", partition });
   };
-  return <ClusterView state={state} samples={samplesOf(run)} focus={focus} onFocus={onFocus} {...actsOf(run)} />;
+  return (
+    <ClusterView
+      state={state}
+      parts={partsOf(run, ["controllers"])}
+      samples={samplesOf(run)}
+      focus={focus}
+      onFocus={onFocus}
+      {...actsOf(run)}
+    />
+  );
 }

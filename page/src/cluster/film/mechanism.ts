@@ -16,7 +16,10 @@ export function timersAt({ timers = [] }: Film, at: Micros): TimerState[] {
 }
 
 export function heldRequestsAt({ holds = [] }: Film, node: string, at: Micros): string[] {
-  return holds.filter((hold) => hold.process === node && isInForce(hold, at)).map(({ api }) => api);
+  // A controller's Fetch is recorded as "metadata Fetch", and released as "Fetch".
+  return holds
+    .filter((hold) => hold.process === node && isInForce(hold, at))
+    .map(({ api }) => api.replace(/^metadata /, ""));
 }
 
 export function offsetsPartitionAt(film: Film, group: string, at: Micros): PartitionState | undefined {

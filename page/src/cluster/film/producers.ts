@@ -1,10 +1,12 @@
 /** What each producer has sent until a time, and what its messages wait for. */
 
 import { rows } from "../../film/columns.ts";
+import { label } from "../../labels.ts";
 import { NEVER } from "../../run/messages.ts";
 import type { Run } from "../../run/run.ts";
 import type { Micros } from "../../run/spans.ts";
 import type { LinkFault, NodeState, PartitionState, ProducerState } from "../state.ts";
+import { statusWord } from "../text.ts";
 import { isDown, type Processes } from "./processes.ts";
 import { countUntil, groupBy, latest, totals } from "./series.ts";
 
@@ -35,7 +37,6 @@ export interface Surroundings {
 
 export class Producers {
   private readonly histories = new Map<string, History>();
-  private readonly acks = new Map<string, string | undefined>();
   private readonly errors;
   private readonly failures;
   private readonly resends;
@@ -46,11 +47,10 @@ export class Producers {
   ) {
     const { film, messages } = run;
     const byProcess = groupBy(messages.sent.keys(), (index) => film.processes[messages.producer[index]]);
-    for (const { kind, processes, acks } of film.clients) {
-      if (kind === "producer" || kind === "transactional") for (const name of processes) this.acks.set(name, acks);
-    }
-    for (const [name, acks] of Object.entries(film.command_acks ?? {})) this.acks.set(name, acks);
-    for (const name of new Set([...this.acks.keys(), ...byProcess.keys()])) {
+    const declared = film.clients.flatMap(({ kind, processes }) =>
+      kind === "producer" || kind === "transactional" ? processes : [],
+    );
+    for (const name of new Set([...declared, ...Object.keys(film.command_acks ?? {}), ...byProcess.keys()])) {
       this.histories.set(name, historyOf(run, byProcess.get(name) ?? [], processes.endsOf(name)));
     }
     const errors = rows(film.errors);
@@ -80,8 +80,7 @@ export class Producers {
     const oldest = countUntil(history.allSettled, at);
     const since = history.sent[oldest] ?? at;
     const error = latest(this.errors.get(name), at);
-    const change = this.run.film.acks_changes?.findLast((change) => change.process === name && change.at <= at);
-    const acks = change?.acks ?? this.acks.get(name);
+    const acks = acksAt(this.run.film, name, at);
     const reason = () =>
       obstacle(name, acks, around.partitions.get(history.partitions[oldest]), around) ??
       (error !== undefined && error.at >= since ? texts[error.error] : undefined);
@@ -99,6 +98,13 @@ export class Producers {
       error: texts[latest(this.failures.get(name), at)?.error ?? -1],
     };
   }
+}
+
+/** Returns the `acks` that a producer gives to a message which it sends at this time. */
+export function acksAt(film: Run["film"], producer: string, at: Micros): string | undefined {
+  const change = film.acks_changes?.findLast((change) => change.process === producer && change.at <= at);
+  const client = film.clients.find(({ processes }) => processes.includes(producer));
+  return change?.acks ?? client?.acks ?? film.command_acks?.[producer];
 }
 
 function historyOf({ messages }: Run, indexes: readonly number[], ends: readonly { at: Micros }[]): History {
@@ -135,17 +141,18 @@ function obstacle(
   const isCut = (a: string, b: string) =>
     links.some(({ kind, from, to }) => kind === "cut" && ((from === a && to === b) || (from === b && to === a)));
   const isAway = ({ status }: NodeState) => status !== "running" && status !== "stopping";
+  const about = ({ name, status }: NodeState) => ({ broker: name, status: statusWord(status) });
   const leader = nodeOf(partition.leader);
-  if (leader === undefined) return `${partition.name} has no leader`;
-  if (isAway(leader)) return `leader ${leader.name} is ${leader.status}`;
-  if (isCut(producer, leader.name)) return `the link to ${leader.name} is cut`;
+  if (leader === undefined) return label("picture.wait.no_leader", { partition: partition.name });
+  if (isAway(leader)) return label("picture.wait.leader_away", about(leader));
+  if (isCut(producer, leader.name)) return label("picture.wait.leader_cut", about(leader));
   if (acks !== "all") return undefined;
   if (partition.isr.length < Math.min(partition.minIsr ?? 1, partition.replicas.length))
-    return `ISR below min.insync.replicas`;
+    return label("picture.wait.below_min_isr");
   for (const follower of partition.isr.map(nodeOf)) {
     if (follower === undefined) continue;
-    if (isAway(follower)) return `${follower.name} is ${follower.status}, but in the ISR`;
-    if (isCut(follower.name, leader.name)) return `${follower.name} is cut off, but in the ISR`;
+    if (isAway(follower)) return label("picture.wait.follower_away", about(follower));
+    if (isCut(follower.name, leader.name)) return label("picture.wait.follower_cut", about(follower));
   }
   return undefined;
 }

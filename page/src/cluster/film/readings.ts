@@ -1,10 +1,10 @@
 /** Which records each consumer of a small run has received, from which broker, and when it had processed them. */
 
-import { rows } from "../film/columns.ts";
-import { memoize } from "../run/memoize.ts";
-import type { Read } from "../run/reads.ts";
-import { brokerName, type Run } from "../run/run.ts";
-import { type Micros, spanAt } from "../run/spans.ts";
+import { rows } from "../../film/columns.ts";
+import { memoize } from "../../run/memoize.ts";
+import type { Read } from "../../run/reads.ts";
+import { brokerName, type Run } from "../../run/run.ts";
+import { type Micros, spanAt } from "../../run/spans.ts";
 import { type Placed, recordsInLog } from "./letters.ts";
 
 export interface Reading {

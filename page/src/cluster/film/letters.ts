@@ -1,23 +1,21 @@
 /** Gives each message of a small run a letter and a colour, which it keeps in the producer, the logs and the consumer. */
 
-import { recordsOf } from "../cluster/film/records.ts";
-import type { Letter } from "../cluster/state.ts";
-import { abbreviate } from "../cluster/text.ts";
-import { type EpochRange, logAt } from "../run/logs.ts";
-import { memoize } from "../run/memoize.ts";
-import { messageName, NEVER } from "../run/messages.ts";
-import type { Run } from "../run/run.ts";
-import type { Micros } from "../run/spans.ts";
+import { type EpochRange, logAt } from "../../run/logs.ts";
+import { memoize } from "../../run/memoize.ts";
+import { messageName, NEVER } from "../../run/messages.ts";
+import type { Run } from "../../run/run.ts";
+import type { Micros } from "../../run/spans.ts";
+import type { Letter } from "../state.ts";
+import { abbreviate } from "../text.ts";
+import { recordsOf } from "./records.ts";
 
 export const ALPHABET = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
-/** The number of colours in learn.css. */
+/** The number of colours in letters.css. */
 const COLOURS = 5;
 /** A longer name is shortened in its cell. */
 const MAX_LABEL_CHARS = 10;
 /** The label of a record without a value. */
 const NO_VALUE = "∅";
-
-export type { Letter };
 
 export interface SentMessage {
   readonly letter: Letter;
@@ -83,11 +81,6 @@ function labelOf(run: Run, name: string): string {
   const index = producers.indexOf(producer);
   if (index < 0) return abbreviate(name, MAX_LABEL_CHARS);
   return producers.length === 1 ? number : `${ALPHABET[index]?.toLowerCase()}${number}`;
-}
-
-/** Returns a producer's name without the part that Break adds for another `acks`, which its card shows anyway. */
-export function displayName(producer: string): string {
-  return producer.replace(/-acks-(0|1|all)$/, "");
 }
 
 function lossTime(run: Run, index: number, name: string): Micros {
