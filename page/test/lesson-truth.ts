@@ -67,6 +67,16 @@ export class Truth {
     return [...cards.sort(), ...byNumber.flatMap((partition) => this.partitionLines(partition, at))];
   }
 
+  /** Returns the partition of each message that has no result yet, by its name. */
+  waitingAt(at: number): Map<string, number> {
+    const open = this.messages.filter(({ made, answered }) => made <= at && (answered < 0 || answered > at));
+    return new Map(open.map((row) => [this.nameOf(row), row.partition]));
+  }
+
+  processState(name: string, at: number): string | undefined {
+    return this.lastFact(at, ({ kind, who }) => kind === "process" && who === name)?.state;
+  }
+
   private lastFact(at: number, matches: (fact: FilmFact) => boolean): FilmFact | undefined {
     return this.film.facts.findLast((fact) => fact.at <= at && matches(fact));
   }
@@ -79,7 +89,7 @@ export class Truth {
     return STATUS[fact?.event ?? "exited"];
   }
 
-  private stateOf(partition: number, at: number): Required<FilmFact> {
+  stateOf(partition: number, at: number): Required<FilmFact> {
     return this.lastFact(at, (fact) => fact.kind === "partition" && fact.partition === partition) as Required<FilmFact>;
   }
 
@@ -107,7 +117,7 @@ export class Truth {
   }
 
   /** A message is crossed out if the ledger has it as lost, and a leader has since taken over without it. */
-  private isLost(name: string, at: number): boolean {
+  isLost(name: string, at: number): boolean {
     const message = this.messages.find((row) => this.nameOf(row) === name);
     if (message === undefined || this.film.fates[message.fate] !== "lost" || message.answered > at) return false;
 
