@@ -8,7 +8,6 @@
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { basename } from "node:path";
 import { test } from "node:test";
 import { hasLetters } from "../src/cluster/picture.ts";
 import { GAUGES, seriesOf } from "../src/learn/metrics.ts";
@@ -19,16 +18,17 @@ import { blocksOf } from "../src/learn/tool-output.tsx";
 import { type Frame, framesBetween } from "../src/run/frames.ts";
 import type { Run } from "../src/run/run.ts";
 import { PROGRAM, scenarioFile, skipWithout } from "./browser.ts";
-import { describe, draw, select, textOf } from "./lesson-drawing.ts";
+import { describe, describeMechanism, draw, MECHANISM, select, textOf } from "./lesson-drawing.ts";
 import { LESSON_FILES, runOf, runsOfCourse } from "./lesson-runs.ts";
 import { Truth } from "./lesson-truth.ts";
+import { mechanismAt } from "./mechanism-truth.ts";
 
 const skip = skipWithout("highwater", existsSync(PROGRAM));
 const needsAll = skip || (process.env.CHAPTER !== undefined && "CHAPTER is set");
 const COURSE_SEED = 7;
 const SEEDS = Array.from({ length: Number(process.env.LESSON_SEEDS ?? 20) }, (_, index) => index + 1);
 
-const course = skip ? [] : runsOfCourse(COURSE_SEED);
+const course = skip ? [] : runsOfCourse(COURSE_SEED).filter(isLesson);
 const courses = new Map([[COURSE_SEED, course]]);
 
 function runsOfChapter(chapter: string, seed: number): Run[] {
@@ -44,8 +44,10 @@ function ownStops(run: Run): readonly Stop[] {
 
 function transcript(run: Run): string {
   const answer = questionOf(run)?.answers.find(({ variant }) => variant === run.lab.variant)?.text;
-  const stops = ownStops(run).flatMap(({ at, headline, note, metric }) => {
-    const picture = metric === null ? describeStop(run, at) : describeMetric(run, metric, at);
+  const stops = ownStops(run).flatMap((stop) => {
+    const { at, headline, note, metric } = stop;
+    const picture =
+      metric === null ? [...describeStop(run, at), ...describeParts(run, stop)] : describeMetric(run, metric, at);
     return [headline, note, ...picture.map((line) => `    ${line}`), ""];
   });
   return [`# ${run.lab.name}${answer === undefined ? "" : `: ${answer}`}`, "", ...stops].join("\n");
@@ -55,6 +57,12 @@ function transcript(run: Run): string {
 function describeStop(run: Run, at: number): string[] {
   const sorted = (letters: string) => letters.split(" ").sort().join(" ");
   return describe(draw(run, at)).map((line) => line.replace(/(?<=^audit:.* has read ).*/, sorted));
+}
+
+/** The seed decides which controller is active and how far a timer has run, and no word says. */
+function describeParts(run: Run, { at, hidden, drawn }: Stop): string[] {
+  const lines = describeMechanism(draw(run, at, [...hidden, "timers"], drawn));
+  return lines.map((line) => line.replace(/(?<=^controllers: (★ )?)\d+\b(?! of)/, "one")).sort();
 }
 
 /** Leaves out values that last too short to be seen, since they depend on the seed. */
@@ -67,9 +75,7 @@ function describeMetric(run: Run, metric: string, until: number): string[] {
   });
 }
 
-for (const file of LESSON_FILES) {
-  const chapter = basename(file, ".json");
-
+for (const chapter of new Set(course.map(({ lab }) => lab.name))) {
   test(`${chapter}: every seed draws what the words were written for`, { skip }, () => {
     const path = `test/course/${chapter}.txt`;
     const wordsOf = (seed: number) => runsOfChapter(chapter, seed).map(transcript).join("\n");
@@ -91,12 +97,35 @@ for (const file of LESSON_FILES) {
 
       const truth = new Truth(run.film);
       const stops = stopsOf(run);
+      // What comes before the question is compared in the run without an answer.
+      const first = run.lab.variant === null ? 0 : stops[questionOf(run)?.stop ?? 0].at;
       const lastStop = stops[stops.length - 1].at;
-      for (const { at } of [...stops, ...changeTimes(run).filter(({ at }) => at <= lastStop)])
+      for (const { at } of [...stops, ...changeTimes(run, first, lastStop)]) {
         assert.deepEqual([name, at, ...describe(draw(run, at))], [name, at, ...truth.factsAt(at)]);
+        const detailed = describeMechanism(draw(run, at, [], MECHANISM));
+        assert.deepEqual([name, at, ...detailed], [name, at, ...mechanismAt(truth, at)]);
+      }
     }
   });
 }
+
+test("each part of the drawing is in some chapter, and the comparison notices if it is missing", {
+  skip: needsAll,
+}, () => {
+  const stops = course.flatMap((run) => ownStops(run).map((stop) => ({ run, ...stop })));
+  for (const part of MECHANISM) {
+    const stop = stops.find(({ run, at, hidden, drawn }) =>
+      describeMechanism(draw(run, at, hidden, drawn)).some((line) => line.startsWith(`${part}:`)),
+    );
+    assert.ok(stop, part);
+    const { run, at } = stop;
+    assert.notDeepEqual(
+      describeMechanism(draw(run, at, [part], MECHANISM)),
+      mechanismAt(new Truth(run.film), at),
+      part,
+    );
+  }
+});
 
 test("Apache Kafka puts the same messages in the same places", {
   skip: !process.env.KAFKA && "KAFKA is not set",
@@ -117,7 +146,7 @@ test("Apache Kafka puts the same messages in the same places", {
 });
 
 test("a lesson has one question, whose answers continue its picture and have an operator's view", { skip }, () => {
-  for (const lesson of course.filter((run) => run.lab.variant === null && isLesson(run))) {
+  for (const lesson of course.filter(({ lab }) => lab.variant === null)) {
     const { stop = -1, answers = [] } = questionOf(lesson) ?? {};
     const branches = course.filter(({ lab }) => lab.name === lesson.lab.name && lab.variant !== null);
     assert.ok(answers.length >= 2 && branches.length === answers.length, lesson.lab.name);
@@ -146,7 +175,7 @@ test("the picture has no term before the words", { skip: needsAll }, () => {
   for (const term of terms) {
     const has = (text: string) => new RegExp(`\\b${term}`, "i").test(text);
     const said = stops.findIndex(({ stop }) => has(`${stop.headline} ${stop.note}`));
-    const drawn = stops.findIndex(({ run, stop }) => has(textOf(draw(run, stop.at, stop.hidden), " ")));
+    const drawn = stops.findIndex(({ run, stop }) => has(textOf(draw(run, stop.at, stop.hidden, stop.drawn), " ")));
     assert.ok(said >= 0 && said <= drawn, `${term} is said at stop ${said}, and drawn at ${drawn}`);
   }
 });

@@ -71,7 +71,7 @@ export function describe(scene: Tag): string[] {
     const status = card.props["data-status"] === "running" ? [] : [select(card, "cv-card")[0].children[1] as Tag];
     return [`${card.props["data-client"]}:`, ...status.map((line) => line.children[0]), ...shelvesOf(card)].join(" | ");
   });
-  return [...clients.sort(), ...select(scene, "cv-heading").flatMap((heading) => describeColumn(scene, heading))];
+  return [...clients.sort(), ...headingsOf(scene).flatMap((heading) => describeColumn(scene, heading))];
 }
 
 function describeColumn(scene: Tag, heading: Tag): string[] {
@@ -79,7 +79,7 @@ function describeColumn(scene: Tag, heading: Tag): string[] {
   const inColumn = (tag: Tag, wanted: string) =>
     select(tag, wanted).filter(({ props }) => props["data-partition"] === name);
 
-  const rule = select(heading, "cv-rule").map((it) => textOf(it));
+  const rule = textsOf(heading, "cv-rule").map((text) => text.replace(/, needs \d+$/, ""));
   const lines = inColumn(scene, "cv-replica").flatMap((replica) => select(replica, "cv-watermark"));
   const watermarks = new Set(lines.map(({ props }) => `high watermark ${props["data-offset"]}`));
   const marks = select(scene, "cv-bookmarks").flatMap((row) =>
@@ -93,7 +93,8 @@ function describeColumn(scene: Tag, heading: Tag): string[] {
   const replicas = select(scene, "cv-broker").flatMap((row) => {
     const [replica] = inColumn(row, "cv-replica");
     const note = textOf(select(row, "cv-note")[0]);
-    if (replica === undefined) return isSole ? `  ${row.props["data-broker"]}: | ${note} | log` : [];
+    if (replica === undefined)
+      return headingsOf(scene).length > 1 ? [] : `  ${row.props["data-broker"]}: | ${note || "no replica"} | log`;
 
     const slots = select(replica, "cv-slots").flatMap((list) => select(list, "li"));
     const log = slots
@@ -112,4 +113,70 @@ function roleInColumn(replica: Tag, trouble: string): string {
   const [spoken, star] = select(replica, "cv-standing")[0].children as Tag[];
   const word = String(spoken.children[0]).split(", ")[1];
   return (trouble === "" ? `${textOf(star)} ${word}` : `${trouble} ${textOf(star)}`).trim();
+}
+
+/** The parts that `describeMechanism` reads. */
+export const MECHANISM = ["racks", "controllers", "min-isr", "epochs", "disk", "timers", "offsets-topic"];
+
+/** Returns lines in the form of `mechanismAt` in mechanism-truth.ts, for the parts that are drawn. */
+export function describeMechanism(scene: Tag): string[] {
+  const racks = select(scene, "cv-rack").flatMap((rack) =>
+    textsOf(rack, "cv-rack-name").flatMap((title) =>
+      select(rack, "cv-broker").map(({ props }) => `racks: ${props["data-broker"]} in ${title.replace("rack ", "")}`),
+    ),
+  );
+
+  const controllers = select(scene, "cv-controllers")
+    .filter((row) => select(row, "cv-rule").length > 0)
+    .flatMap((row) => [
+      ...textsOf(row, "cv-rule"),
+      ...select(row, "cv-controller").map((box) => `${textsOf(box, "b")} ${textsOf(box, "cv-note")}`.trim()),
+    ]);
+
+  const timers = ["broker", "controller", "client"].flatMap((kind) =>
+    select(scene, `cv-${kind}`).flatMap((owner) =>
+      select(owner, "cv-timer").map(
+        (it) => `timers: ${owner.props[`data-${kind}`]} ${it.props["data-timer"]} ${textOf(it)}`,
+      ),
+    ),
+  );
+
+  const headings = headingsOf(scene).flatMap((heading) => {
+    const name = heading.props["data-partition"];
+    const minimums = textsOf(heading, "cv-rule").flatMap((text) => /needs \d+/.exec(text) ?? []);
+    const epochs = textsOf(heading, "cv-leader-epoch").map((text) => text.replace(/\D/g, ""));
+    return [...minimums.map((it) => `min-isr: ${name} ${it}`), ...epochs.map((it) => `epochs: ${name} is in ${it}`)];
+  });
+
+  const replicas = select(scene, "cv-broker").flatMap((row) =>
+    select(row, "cv-replica").flatMap((replica) => replicaMechanism(replica, String(row.props["data-broker"]))),
+  );
+  return [...racks, ...controllers.map((text) => `controllers: ${text}`), ...timers, ...headings, ...replicas].sort();
+}
+
+function replicaMechanism(replica: Tag, broker: string): string[] {
+  const place = `${replica.props["data-partition"]} on ${broker}`;
+  if (holdsOffsets(replica)) {
+    const duty = `${textsOf(replica, "cv-star")} ${textsOf(replica, "small")}`.trim();
+    return [`offsets-topic: ${place} ${duty}${String(replica.props.class).includes("cv-isr") ? ", framed" : ""}`];
+  }
+
+  const epochs = textsOf(replica, "key").flatMap((note) => /\be\d+$/.exec(note) ?? []);
+  const disk = select(replica, "cv-unflushed").map(
+    ({ props }) => `disk: ${place} is not on disk from ${props["data-from"]}`,
+  );
+  return epochs.length === 0 ? disk : [...disk, `epochs: ${place} has ${epochs.join(" ")}`];
+}
+
+function textsOf(tag: Tag, wanted: string): string[] {
+  return select(tag, wanted).map((it) => textOf(it).trim());
+}
+
+function holdsOffsets({ props }: Tag): boolean {
+  return String(props["data-partition"]).startsWith("__consumer_offsets");
+}
+
+/** Returns the headings of the partitions that have messages. */
+function headingsOf(scene: Tag): Tag[] {
+  return select(scene, "cv-heading").filter((heading) => !holdsOffsets(heading));
 }

@@ -13,7 +13,7 @@ interface Entry {
   readonly epoch: number;
 }
 
-function decode(table: Readonly<Record<string, readonly number[] | undefined>> = {}): Row[] {
+export function decode(table: Readonly<Record<string, readonly number[] | undefined>> = {}): Row[] {
   const sums: Row = {};
   return (Object.values(table)[0] ?? []).map((_, index) => {
     for (const [name, column] of Object.entries(table)) sums[name] = (sums[name] ?? 0) + (column?.[index] ?? 0);
@@ -28,6 +28,8 @@ const STATUS: Record<string, string> = {
   asked_to_stop: "stopping",
   paused: "❚❚ paused",
   killed: "✕ dead",
+  power_lost: "✕ dead",
+  halted: "✕ dead",
   exited: "■ stopped",
 };
 
@@ -37,7 +39,7 @@ export class Truth {
   private readonly messages: Row[];
   private readonly tables: Record<"watermarks" | "reads" | "commits" | "processing", Row[]>;
 
-  constructor(private readonly film: Film) {
+  constructor(readonly film: Film) {
     this.records = decode(film.records);
     this.changes = [...decode(film.ends), ...decode(film.appends)].sort((a, b) => a.at - b.at);
     this.messages = decode(film.messages);
@@ -77,11 +79,15 @@ export class Truth {
     return this.lastFact(at, ({ kind, who }) => kind === "process" && who === name)?.state;
   }
 
+  private nodeName(id: number): string {
+    return this.film.nodes.find((node) => node.id === id)?.name ?? "";
+  }
+
   private lastFact(at: number, matches: (fact: FilmFact) => boolean): FilmFact | undefined {
     return this.film.facts.findLast((fact) => fact.at <= at && matches(fact));
   }
 
-  private statusOf(name: string, at: number): string {
+  statusOf(name: string, at: number): string {
     const fact = this.lastFact(
       at,
       ({ kind, who, event = "" }) => kind === "process" && who === name && event in STATUS,
@@ -94,8 +100,8 @@ export class Truth {
   }
 
   /** Returns a broker's log, and the entries that it has removed from it. */
-  private logOf(partition: number, broker: number, at: number): { log: Entry[]; removed: Entry[] } {
-    const process = this.film.processes.indexOf(`broker-${broker}`);
+  logOf(partition: number, broker: number, at: number): { log: Entry[]; removed: Entry[] } {
+    const process = this.film.processes.indexOf(this.nodeName(broker));
     const log: Entry[] = [];
     const removed: Entry[] = [];
 
@@ -208,7 +214,7 @@ export class Truth {
     const lastLeader = this.lastFact(at, (fact) => isLasting(fact) && fact.leader !== -1)?.leader ?? -1;
 
     const leaderLog = this.logOf(partition, lastLeader, at).log;
-    const process = this.film.processes.indexOf(`broker-${lastLeader}`);
+    const process = this.film.processes.indexOf(this.nodeName(lastLeader));
     const known = this.tables.watermarks.findLast(
       (it) => it.partition === partition && it.process === process && it.at <= at,
     );
@@ -243,7 +249,7 @@ export class Truth {
   }
 
   private roleOf(partition: number, broker: number, at: number): string {
-    const name = `broker-${broker}`;
+    const name = this.nodeName(broker);
     const { leader, isr, replicas } = this.stateOf(partition, at);
     const status = this.statusOf(name, at);
     if (status !== "") return leader === broker ? `${status} ★` : status;
