@@ -8,7 +8,8 @@ import { after, before, test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import type { Browser, Page } from "playwright-core";
 import { assertFits, download, launch, open, PROGRAM, pageOfRun, scenarioFile } from "./browser.ts";
-import { closeSimulator, digest, openAt, openSimulator, startSimulator } from "./simulator.ts";
+import { closeSimulator, digest, openShell, openSimulator, startSimulator } from "./simulator.ts";
+import { idle } from "./student.ts";
 
 let browser: Browser;
 
@@ -23,7 +24,7 @@ const shown = (page: Page) => page.locator(".summary, .player output, .what-if-b
 async function click(page: Page, ...names: (string | RegExp)[]): Promise<void> {
   for (const name of names) {
     await page.getByRole("button", { name, exact: true }).click();
-    await page.getByText("working …").waitFor({ state: "detached" });
+    await idle(page);
   }
 }
 
@@ -37,8 +38,8 @@ async function act(page: Page, target: string, name: string): Promise<void> {
 test("clicks lose messages to an unclean election, and the saved page shows them without a server", async (context) => {
   const server = await startSimulator();
   context.after(server.stop);
-  const { page, problems } = await openAt(browser, server.url);
-  await click(page, "Free play", "Add a topic", "Add", "Stop the clock", "Add a producer", "Add", "Wait 10 s");
+  const { page, problems } = await openShell(browser, server.url);
+  await click(page, "Add a topic", "Add", "More", "Add a producer", "Add", "Wait 10 s");
   for (const broker of ["broker-1", "broker-2", "broker-3"]) {
     await act(page, broker, "Kill");
     await click(page, "Wait 10 s", "Wait 10 s");
@@ -47,7 +48,7 @@ test("clicks lose messages to an unclean election, and the saved page shows them
     .getByText(/^\d\d wait$/)
     .waitFor();
   await act(page, "broker-1", "Start");
-  await click(page, "Wait 10 s", "Unclean election", "Elect", "Wait 10 s");
+  await click(page, "Wait 10 s", "Unclean election", "Wait 10 s");
   const sentence = await page.getByText(/^This session has lost/).innerText();
   const lost = Number(/\d+/.exec(sentence));
   await cluster(page).getByText(`${lost} lost`, { exact: true }).waitFor();
@@ -73,18 +74,18 @@ test("clicks lose messages to an unclean election, and the saved page shows them
 });
 
 test("min.insync.replicas refuses a producer with acks=all, but not its replacement with acks=1", async () => {
-  const { page } = await openSimulator(browser, "lab=free-play");
-  await click(page, "Add a topic", "Add", "Stop the clock", "min.insync.replicas");
+  const { page } = await openShell(browser);
+  await click(page, "Add a topic", "Add", "More", "min.insync.replicas");
   await page.getByRole("spinbutton").fill("3");
   await click(page, "Set");
   await act(page, "broker-2", "Stop cleanly");
-  await click(page, "Wait 10 s", "Add a producer", "Add", "Wait 10 s");
+  await click(page, "Wait 10 s", "More", "Add a producer", "Add", "Wait 10 s");
   await cluster(page)
     .getByRole("button", { name: /^producer-1, .*NOT_ENOUGH_REPLICAS.* 0 acknowledged, acks=all/ })
     .waitFor();
-  await click(page, "Add a producer");
+  await act(page, "producer-1", "Stop cleanly");
+  await click(page, "More", "Add a producer");
   await page.getByRole("combobox", { name: "acks" }).selectOption("1");
-  await page.getByRole("combobox", { name: "Replaces" }).selectOption("producer-1");
   await click(page, "Add", "Wait 10 s");
   await cluster(page)
     .getByRole("button", { name: /^producer-2, .* 2\d acknowledged, acks=1/ })
@@ -110,7 +111,7 @@ test("a local link offers a file, which has both runs of a what-if at their mome
 });
 
 test("a saved session has no password", async () => {
-  const { page } = await openSimulator(browser, "lab=free-play");
+  const { page } = await openShell(browser);
   const user = "--entity-type users --entity-name alice --add-config 'SCRAM-SHA-256=[password=tangerine]'";
   await page
     .getByRole("textbox", { name: "Command" })

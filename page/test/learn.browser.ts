@@ -1,19 +1,17 @@
-/** The lesson view as a student uses it: from the course's one file, and against `highwater learn`. */
+/** Watch as a student uses it, from the course's one file without the simulator. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import type { BrowserContextOptions, Page } from "playwright-core";
-import { launch, MODULE, open, pageOfRun, pageWithFilmsOf, scenarioFile, seriousViolations } from "./browser.ts";
+import { launch, open, pageOfRun, pageWithFilmsOf, scenarioFile, seriousViolations } from "./browser.ts";
 import { flawsOfLayout } from "./lesson-layout.ts";
 import { LESSON_FILES, writeCourse } from "./lesson-runs.ts";
-import { IS_WASM, openAt, serveWith } from "./simulator.ts";
+import { headline, PHONE, PROJECTOR } from "./student.ts";
 
 const browser = await launch();
 after(() => browser.close());
 
-const PROJECTOR = { width: 1280, height: 720 };
-const PHONE = { width: 390, height: 844 };
 const COURSE = pageWithFilmsOf(writeCourse(...LESSON_FILES));
 
 function openCourse(options: BrowserContextOptions = {}) {
@@ -21,13 +19,8 @@ function openCourse(options: BrowserContextOptions = {}) {
 }
 
 const click = (page: Page, name: string | RegExp) => page.getByRole("button", { name }).click();
-const headline = (page: Page) => page.getByRole("heading", { level: 1 }).innerText();
-const waitForHeadline = (page: Page, name: string | RegExp) => page.getByRole("heading", { level: 1, name }).waitFor();
 const logOf = (page: Page, broker: string) =>
-  page
-    .getByRole("list", { name: `log of ${broker}` })
-    .locator(".label")
-    .allInnerTexts();
+  page.locator(`[data-broker="${broker}"] .label:not(.shelf *)`).allInnerTexts();
 
 async function lostLetters(page: Page): Promise<string[]> {
   return [...new Set(await page.locator('.chip[data-state="lost"] .label').allInnerTexts())];
@@ -50,12 +43,12 @@ test("from the one file, D and E are lost with an unclean election, and not with
   await clickNext(page, 1);
   assert.match(await page.getByRole("main").innerText(), /Leader: 2[\s\S]*UncleanLeaderElectionsPerSec/);
 
-  await click(page, "Try the other answer");
+  await click(page, "See the other answer");
   await click(page, "No, wait for broker-1");
   await clickNext(page, 1);
   assert.deepEqual([await logOf(page, "broker-2"), await lostLetters(page)], [[..."ABCDEFG"], []]);
   await clickNext(page, 1);
-  await click(page, "Next lesson");
+  await click(page, "Next chapter");
   await page.getByText("7. A slow follower").waitFor();
   assert.deepEqual(problems, []);
 });
@@ -155,7 +148,7 @@ test("the browser's Back button leads from a lesson to the list", async () => {
   await page.locator(".contents").waitFor();
 });
 
-test("any small run can be drawn, and a lesson that is too large says why it is not", async () => {
+test("any small run is drawn with letters, and a large lesson with counts", async () => {
   const scenario = (count: number, ...steps: object[]) =>
     scenarioFile({
       cluster: { brokers: 2 },
@@ -170,90 +163,27 @@ test("any small run can be drawn, and a lesson that is too large says why it is 
   assert.deepEqual(await logOf(small.page, "broker-2"), ["0", "1", "2"]);
 
   const large = await open(browser, pageOfRun(scenario(30, { show: "Look" })));
-  await large.page.getByText(/it has 30 messages, and the view has room for 26/).waitFor();
+  await large.page.getByText(/^30 ack/).waitFor();
+  assert.equal(await headline(large.page), "Look");
   assert.deepEqual([...small.problems, ...large.problems], []);
 });
 
-test("without a simulator, Break says how to get one", async () => {
-  const { page } = await openCourse();
-  await click(page, "An unclean election");
-  await click(page, "Break");
-  assert.match(await page.getByRole("alert").innerText(), /highwater learn/);
-});
+test("without the simulator, no control, key or entry needs one", async () => {
+  const { page, problems } = await openCourse();
+  const buttons = (within: string) => page.locator(`${within} button`).allInnerTexts();
+  assert.deepEqual(await buttons("header"), []);
+  assert.doesNotMatch(await page.getByRole("list").innerText(), /○ (Try|Type|Check)/);
+  assert.equal(await page.locator('[data-chapter="lesson-20-mirror"]').count(), 0);
 
-/** Opens the course with a simulator behind it. */
-async function openWithSimulator(): Promise<{ page: Page; problems: string[] }> {
-  const server = IS_WASM ? null : await serveWith("learn");
-  if (server !== null) after(() => server.stop());
+  await page.goto(`${COURSE}#lab=lesson-06-unclean-election&tab=check`);
+  await page.locator('[data-tab="watch"]').waitFor();
+  const screen = await page.locator(".page").innerText();
+  for (const key of "xtc") await page.keyboard.press(key);
+  assert.equal(await page.locator(".page").innerText(), screen);
+  assert.deepEqual([await buttons("header"), await buttons(".cv-frame")], [["☰ Chapters", "Details"], []]);
 
-  const opened = await openAt(browser, server?.url ?? `file://${writeCourse("--simulator", MODULE)}`);
-  await opened.page.setViewportSize(PROJECTOR);
-  await opened.page.emulateMedia({ reducedMotion: "reduce" });
-  return opened;
-}
-
-test("against highwater learn, clicks alone lose a message despite acks=all", async () => {
-  const { page, problems } = await openWithSimulator();
-  await click(page, "Lose a message despite acks=all");
-  await click(page, "Start the challenge");
-
-  for (const name of ["Kill broker-2", "Kill broker-3"]) await click(page, name);
-  await page.getByRole("button", { name: "Start broker-3" }).waitFor();
-  await click(page, "Send B");
-  await page.getByRole("button", { name: "Send C" }).waitFor();
-  for (const name of ["Wait 10 s", "Kill broker-1", "Wait 10 s", "Start broker-2", "Wait 10 s"])
-    await click(page, name);
-  assert.doesNotMatch(await headline(page), /Solved/);
-
-  await click(page, "Unclean election");
-  await waitForHeadline(page, "Solved! B is lost.");
-  assert.deepEqual([await logOf(page, "broker-2"), await lostLetters(page)], [["A"], ["B"]]);
-  assert.deepEqual([await flawsOfLayout(page, 16), await seriousViolations(page), problems], [[], [], []]);
-});
-
-test("a reload returns to the stop, although Break began before the URL was updated", async () => {
-  const { page, problems } = await openWithSimulator();
-  await click(page, "The leader dies");
-  await waitForHeadline(page, "All messages go through the leader.");
-
-  // The URL is updated by a timer, which never fires from here on.
-  await page.evaluate(() => Object.assign(window, { setTimeout: () => 0 }));
-  await click(page, "Next →");
-  const stop = await headline(page);
-  await click(page, "Break");
-  await waitForHeadline(page, "Break it yourself.");
-
-  await page.reload();
-  assert.deepEqual([await headline(page), problems], [stop, []]);
-});
-
-test("Break continues from a stop, with another acks and a cut link, and leads back to that stop", async () => {
-  const { page, problems } = await openWithSimulator();
-  await click(page, "The leader dies");
-  await waitForHeadline(page, "All messages go through the leader.");
-  await click(page, "Break");
-  await waitForHeadline(page, "Break it yourself.");
-  assert.deepEqual(await logOf(page, "broker-3"), [..."AB"]);
-
-  await click(page, "Cut the link of broker-1");
-  await page.getByRole("button", { name: "Heal the link of broker-1" }).waitFor();
-  for (const name of ["acks=1", "Send C"]) await click(page, name);
-  await page.getByRole("button", { name: "Send D" }).waitFor();
-  await click(page, "Wait 10 s");
-  await waitForHeadline(page, "C is lost.");
-  assert.deepEqual(await flawsOfLayout(page, 16), []);
-
-  await page.reload();
-  await waitForHeadline(page, "All messages go through the leader.");
-  await click(page, "Break");
-  await click(page, "Cut the link of shop");
-  await page.getByText("link cut").waitFor();
-  for (const name of ["acks=1", "Send C"]) await click(page, name);
-  await page.getByRole("region", { name: "producer shop-acks-1" }).getByText("waiting").waitFor();
-  await click(page, "Wait 10 s");
-  await page.getByText(/◷ 1\d s/).waitFor();
-  assert.deepEqual(await logOf(page, "broker-1"), [..."AB"]);
-
-  await click(page, "Back to the lesson");
-  assert.deepEqual([await headline(page), problems], ["All messages go through the leader.", []]);
+  await click(page, "Details");
+  await page.getByRole("tab", { name: "Keys" }).click();
+  assert.doesNotMatch(await page.locator(".page").innerText(), /Free play|Break something|What if|Shell|Scenario/i);
+  assert.deepEqual([await page.locator("[data-menu]").count(), problems], [0, []]);
 });

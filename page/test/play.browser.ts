@@ -5,7 +5,16 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { assertFits, launch, seriousViolations, showTab } from "./browser.ts";
-import { assertSavedRunRepeats, closeSimulator, digest, IS_WASM, openAt, openSimulator, serve } from "./simulator.ts";
+import {
+  assertSavedRunRepeats,
+  closeSimulator,
+  digest,
+  IS_WASM,
+  openShell,
+  openSimulator,
+  serve,
+} from "./simulator.ts";
+import { fillIn } from "./student.ts";
 
 let browser: Browser;
 
@@ -33,7 +42,7 @@ async function isr(page: Page): Promise<string> {
 test("a pasted lab sheet shrinks and grows the ISR, and its saved file has the same digest natively", async () => {
   // The shell's own test has the expected output between the lines of the sheet.
   const own = () => readFileSync("../crates/shell/tests/sheets/scaling.txt", "utf8").replace(/^[=~!] .*\n/gm, "");
-  const { page, problems } = await openSimulator(browser, "lab=free-play");
+  const { page, problems } = await openShell(browser);
   await enter(page, process.env.SHEET === undefined ? own() : readFileSync(process.env.SHEET, "utf8"));
   await printed(page, /Created topic replicated-topic.*Container broker-1\s+Stopped.*Container broker-1\s+Started/s);
   await assertSavedRunRepeats(page);
@@ -49,16 +58,11 @@ test("a pasted lab sheet shrinks and grows the ISR, and its saved file has the s
 });
 
 test("clicks build and break a cluster, are undone, and travel in a link", async (context) => {
-  const { page, problems } = await openSimulator(browser, "lab=free-play");
-  await press(page, "Add a topic");
-  await press(page, "Add");
-  await press(page, "Stop the clock");
+  const { page, problems } = await openShell(browser);
+  await fillIn(page, "topic");
   await printed(page, "Created topic orders.");
-  await press(page, "Add a consumer");
-  await press(page, "Add");
-  await press(page, "Send a message");
-  await page.getByRole("textbox", { name: "Key" }).fill("<b>k");
-  await press(page, "Send");
+  await fillIn(page, "consumer");
+  await fillIn(page, "message", { key: "<b>k" });
   await cluster(page)
     .getByRole("img", { name: /orders-0, leader.*ends at 1/ })
     .waitFor();
@@ -119,7 +123,7 @@ test("the shell continues a lab from the playhead, and a command without end can
 test("a lost server is shown, and the session goes on with a new one", { skip: IS_WASM }, async (context) => {
   const first = await serve();
   context.after(first.stop);
-  const { page } = await openAt(browser, `${first.url}&lab=free-play`);
+  const { page } = await openShell(browser, first.url);
   await enter(page, "kafka-topics --bootstrap-server localhost:9092 --create --topic kept");
   await printed(page, "Created topic kept.");
   await first.stop();
@@ -135,7 +139,7 @@ test("a lost server is shown, and the session goes on with a new one", { skip: I
 });
 
 test("an unclean election tells how many messages of console producers are lost", async () => {
-  const { page, problems } = await openSimulator(browser, "lab=free-play");
+  const { page, problems } = await openShell(browser);
   const marks = "--bootstrap-server broker-3:9092 --topic marks";
   const sheet = [
     `kafka-topics ${marks} --create --replica-assignment 1:2`,

@@ -35,7 +35,7 @@ test("a page without a film simulates one, and an edited run is compared with it
   await page.getByText("The two runs are the same.").waitFor();
   // The mock, like a module of an earlier release, has no sessions.
   await button(page, "Free play").press("Enter");
-  await page.getByRole("log").getByText("older than the page").waitFor();
+  await page.getByRole("alert").getByText("older than the page").waitFor();
 });
 
 test("a page with a film of the first lab lists the simulator's labs", async () => {

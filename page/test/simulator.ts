@@ -54,6 +54,14 @@ export async function openSimulator(browser: Browser, fragment = ""): Promise<Op
   return openAt(browser, `${(await shared).url}&${fragment}`);
 }
 
+/** Opens free play on an idle cluster, in Details. */
+export async function openShell(browser: Browser, url?: string): Promise<Opened> {
+  const fragment = "lab=free-play&tab=type";
+  const opened = await (url === undefined ? openSimulator(browser, fragment) : openAt(browser, `${url}&${fragment}`));
+  await opened.page.getByRole("button", { name: "Details" }).click();
+  return opened;
+}
+
 export async function closeSimulator(): Promise<void> {
   await (await shared)?.stop();
 }

@@ -105,9 +105,8 @@ test("search leads from a nested page to a page with the word", async () => {
 test("a link from free play reproduces its run in another profile, on a phone", async () => {
   const page = await visit(`${base}manual.html`);
   await page.getByRole("link", { name: "break a cluster", exact: true }).click();
-  await click(page, "Add a topic");
-  await click(page, "Add");
-  await click(page, "Stop the clock");
+  await click(page, "Send A");
+  await click(page, "Details");
   await page.getByRole("button", { name: /^broker-1, running/ }).click();
   await page.getByRole("menuitem", { name: "Kill" }).click();
   await page.getByRole("button", { name: /^broker-1, dead/ }).waitFor();
@@ -122,14 +121,15 @@ test("a link from free play reproduces its run in another profile, on a phone", 
   await assertFits(linked);
 });
 
-test("the site opens on the course, where Break works and the manual is one click away", async () => {
+test("the site opens on the course, where Try works and the manual is one click away", async () => {
   const page = await visit(base);
   assert.equal(await page.getByRole("link", { name: "Manual" }).getAttribute("href"), `${base}manual.html`);
 
   await page.getByRole("button", { name: "The leader dies" }).click();
-  await click(page, "Break");
-  await click(page, "Kill broker-1");
-  await page.getByRole("button", { name: "Start broker-1" }).waitFor();
+  await page.getByRole("tab", { name: "Try" }).click();
+  await page.getByRole("button", { name: /^broker-1, running/ }).click();
+  await page.getByRole("menuitem", { name: "Kill" }).click();
+  await page.getByRole("heading", { name: "You killed broker-1" }).waitFor();
 });
 
 test("the simulator links back to the manual", async () => {

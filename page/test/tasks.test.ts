@@ -18,21 +18,8 @@ import { readScenario } from "../src/scenario/scenario.ts";
 import { PROGRAM, skipWithout } from "./browser.ts";
 import { gradeText } from "./grade.ts";
 import { LESSON_FILES, runOf } from "./lesson-runs.ts";
+import { type Claim, proofOf } from "./proofs.ts";
 import { serve } from "./simulator.ts";
-
-interface Claim {
-  readonly says: string;
-  readonly variant: string | null;
-  readonly stop: string;
-  readonly inputs: readonly Input[];
-  readonly then: Readonly<Record<string, object>>;
-}
-
-interface Proof {
-  readonly claims: readonly Claim[];
-  readonly solution: readonly Input[];
-  readonly wrong: readonly (readonly Input[])[];
-}
 
 interface ChapterTabs {
   readonly type?: { readonly prompts?: readonly { readonly type?: string }[] };
@@ -120,7 +107,7 @@ async function assertAttempt(file: string, inputs: readonly Input[], isSolution:
 for (const file of LESSON_FILES) {
   const name = basename(file, ".json");
   const tabs = (readScenario(readFileSync(file, "utf8")).chapter ?? {}) as ChapterTabs;
-  const proof: Proof = JSON.parse(readFileSync(`test/chapters/${name}.json`, "utf8"));
+  const proof = proofOf(name);
 
   for (const claim of proof.claims) test(`${name}, Try: ${claim.says}`, { skip }, () => assertClaim(file, claim));
 

@@ -2,6 +2,8 @@
 
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { acksAt } from "../cluster/film/producers.ts";
+import { partsOf } from "../cluster/parts.ts";
 import { label } from "../labels.ts";
 import { statusAt } from "../run/replica-state.ts";
 import { ClusterForm } from "./cluster-form.tsx";
@@ -10,7 +12,6 @@ import { Dialog } from "./dialog.tsx";
 import { CommandForm, type FormKind } from "./forms.tsx";
 import {
   ACKS,
-  acksOf,
   hasDisplacedLeader,
   nextLetter,
   partitionsOf,
@@ -55,7 +56,7 @@ export function SessionControls({ session, rules, chapter, onReshape, children }
       <Control
         name="next_change"
         text={label("try.next_change")}
-        onClick={perform({ kind: "next_change", disk: chapter.drawn.includes("disk") })}
+        onClick={perform({ kind: "next_change", disk: partsOf(session.state.value, chapter.drawn).has("disk") })}
       />
       <Control
         name="wait"
@@ -146,7 +147,7 @@ function useSendControls(session: Session, rules: Rules, keys: readonly string[]
         <Setting
           key="acks"
           name="acks"
-          value={acksOf(state, target)}
+          value={acksAt(state.film, target, state.end) ?? "all"}
           options={ACKS.map((value) => ({ value, text: `acks=${value}` }))}
           onChoose={(acks) => session.perform([{ kind: "acks", target, acks }])}
         />

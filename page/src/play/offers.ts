@@ -35,11 +35,6 @@ export function nextLetter({ film }: Run): string {
   }
 }
 
-export function acksOf({ film }: Run, producer: string): string {
-  const changed = film.acks_changes?.findLast(({ process }) => process === producer);
-  return changed?.acks ?? film.clients.find(({ name }) => name === producer)?.acks ?? "all";
-}
-
 /** Returns an unclean election for each partition that has no leader. */
 export function uncleanElections(state: Run): Input[] {
   const offline = clusterStateAt(state, state.end).partitions.filter(({ leader }) => leader === null);

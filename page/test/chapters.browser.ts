@@ -1,0 +1,128 @@
+/**
+ * Repeats the claims and the hints of each chapter by clicks, and marks what the page hands in. CHAPTER selects chapters
+ * by a part of their name. HIGHWATER_LONG=1 makes all wrong attempts, and not only the shortest.
+ */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { basename } from "node:path";
+import { after, test } from "node:test";
+import { chapterOf } from "../src/learn/chapter.ts";
+import type { Input } from "../src/play/connection.ts";
+import { launch } from "./browser.ts";
+import { grade } from "./grade.ts";
+import { LESSON_FILES } from "./lesson-runs.ts";
+import { type Claim, proofOf } from "./proofs.ts";
+import {
+  click,
+  control,
+  handIn,
+  has,
+  headline,
+  isSolved,
+  keepScreenshot,
+  openChapter,
+  openTab,
+  perform,
+  seen,
+  startCourse,
+  visit,
+} from "./student.ts";
+
+const browser = await launch();
+// With a second file, there is a list of chapters whatever CHAPTER selects.
+const server = await startCourse(...LESSON_FILES, "../scenarios/challenges/challenge-3-duplicate.json");
+after(() => Promise.all([browser.close(), server.stop()]));
+const { page, problems } = await visit(browser, server.url);
+
+const chapters = LESSON_FILES.map((file) =>
+  chapterOf({ name: basename(file, ".json"), text: readFileSync(file, "utf8") }),
+);
+const tasks = chapters.filter(({ check }) => check !== null);
+
+async function begin(name: string): Promise<void> {
+  // A test that has failed may have left a dialog open.
+  await page.keyboard.press("Escape");
+  await openChapter(page, name);
+}
+
+async function tryAt({ variant, stop }: Claim): Promise<void> {
+  const dot = `.dots [aria-label$=${JSON.stringify(`: ${stop}`)}]`;
+  if (variant !== null) {
+    await click(page, ".dots button:last-child");
+    await click(page, `[data-variant="${variant}"]`);
+  }
+  if (await has(page, dot)) await click(page, dot);
+  while ((await headline(page)) !== stop) await click(page, '.dots[data-last="false"] + div .next');
+  await openTab(page, "try");
+  if (await has(page, `${control("back")}:enabled`)) await click(page, control("restart"));
+}
+
+for (const { name, text } of chapters) {
+  const { claims } = proofOf(name);
+
+  test(`${name}: each "would" is a claim, and each claim is a quote`, () => {
+    const words = [...text.matchAll(/"(?:show|note|hint)": *("(?:[^"\\]|\\.)*")/g)].map(([, it]): string =>
+      JSON.parse(it),
+    );
+    const woulds = words.flatMap((it) => it.split(/(?<=[.?!]) /)).filter((sentence) => /\bwould\b/.test(sentence));
+    const quotes = claims.map(({ says }) => says);
+    const isClaimed = (would: string) => quotes.some((quote) => quote.includes(would) || would.includes(quote));
+
+    assert.deepEqual(
+      woulds.filter((would) => !isClaimed(would)),
+      [],
+    );
+    assert.deepEqual(
+      quotes.filter((quote) => !words.some((it) => it.includes(quote))),
+      [],
+    );
+  });
+
+  for (const [index, claim] of claims.entries()) {
+    test(`${name}, Try: ${claim.says}`, async () => {
+      await begin(name);
+      await tryAt(claim);
+      await perform(page, ...claim.inputs);
+      await keepScreenshot(page, `${name}-claim-${index + 1}`);
+
+      const picture: Record<string, object> = await seen(page);
+      for (const [key, wanted] of Object.entries(claim.then)) {
+        const whole = Array.isArray(wanted) ? wanted.toSorted() : { ...picture[key], ...wanted };
+        assert.deepEqual({ [key]: picture[key] }, { [key]: whole });
+      }
+      assert.deepEqual(problems.splice(0), []);
+    });
+  }
+}
+
+/** Makes an attempt at each task that has one, hands them in as one file, and marks that. */
+function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[] | undefined): void {
+  const solves = kind === "solution";
+  test(`Check, ${kind}: the page and grade say "${solves ? "solved" : "not solved"}"`, async (context) => {
+    for (const { name } of tasks) {
+      const inputs = inputsOf(name);
+      if (inputs === undefined) continue;
+      await context.test(name, async () => {
+        await begin(name);
+        await openTab(page, "check");
+        if (await has(page, `${control("back")}:enabled`)) await click(page, control("restart"));
+        await perform(page, ...inputs);
+        await keepScreenshot(page, `${name}-${kind.replaceAll(" ", "-")}`);
+        assert.deepEqual([await isSolved(page), problems.splice(0)], [solves, []]);
+      });
+    }
+
+    const table = grade(...LESSON_FILES, await handIn(page, "Åse Ødegård"));
+    assert.match(table, new RegExp(`Åse Ødegård +${solves ? tasks.length : 0} of ${tasks.length} solved`));
+    for (const { name } of tasks) assert.match(table, new RegExp(`${name} +${solves ? "solved" : "not solved"}`));
+  });
+}
+
+const wrongAttempts = (name: string) => proofOf(name).wrong.toSorted((a, b) => a.length - b.length);
+const rounds = process.env.HIGHWATER_LONG ? Math.max(...tasks.map(({ name }) => wrongAttempts(name).length)) : 1;
+
+testAttempts("untouched", () => []);
+for (let round = 0; round < rounds; round++)
+  testAttempts(`wrong attempt ${round + 1}`, (name) => wrongAttempts(name).at(round));
+testAttempts("solution", (name) => proofOf(name).solution);
