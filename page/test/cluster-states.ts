@@ -23,3 +23,25 @@ export function largeCluster(brokers: number, partitions: number, record: Record
     links: [],
   };
 }
+
+/** Gives every log the same committed letters, and every broker a rack of its own. */
+export function withLetters(state: ClusterState, names: readonly string[]): ClusterState {
+  const cells = names.map(
+    (name, offset) =>
+      ({ letter: { name, label: name, colour: 0, key: null }, state: "settled", offset, epoch: 0 }) as const,
+  );
+  const log = { start: 0, end: names.length };
+  return {
+    ...state,
+    hasLetters: true,
+    nodes: state.nodes.map((node) => (node.broker ? { ...node, rack: `r${node.id}` } : node)),
+    partitions: state.partitions.map((partition) => ({
+      ...partition,
+      minIsr: 2,
+      highWatermark: log.end,
+      room: { cells: log.end, dropped: 0, labelLength: names[0].length, keyLength: 0 },
+      replicas: partition.replicas.map(({ broker }) => ({ broker, log, letters: { cells, dropped: [] } })),
+    })),
+    producers: state.producers.map((it) => ({ ...it, letters: { acknowledged: cells, waiting: [], failed: [] } })),
+  };
+}

@@ -6,6 +6,7 @@ import { buildSync } from "esbuild";
 import type { Browser, Page } from "playwright-core";
 import { launch, seriousViolations } from "./browser.ts";
 import type { Harness, Shown } from "./cluster-harness.tsx";
+import { flawsOfLayout } from "./lesson-layout.ts";
 
 declare const harness: Harness;
 
@@ -115,4 +116,67 @@ test("clusters of any size fit, and say what is left out", async () => {
   assert.match(text, /Not shown: 48 brokers, 29 consumers and \d+ producers or groups/);
   await page.getByRole("combobox", { name: "Partition to show" }).selectOption("orders-2999");
   await page.getByRole("img", { name: "orders-2999, out of the ISR" }).waitFor();
+});
+
+test("the frames of an ISR leave out the broker between them, with letters and with bars", async () => {
+  for (const letters of [undefined, ["A"]]) {
+    await show({ brokers: 3, partitions: 3, letters });
+    const count = (broker: number, piece: string) => page.locator(`[data-broker="broker-${broker}"] ${piece}`).count();
+    for (const broker of [1, 3]) assert.equal(await count(broker, ".cv-isr.cv-opens.cv-closes"), 3);
+    assert.deepEqual([await count(2, ".cv-isr"), await count(2, ".cv-spine")], [0, 3]);
+  }
+});
+
+test("a cut between brokers is not drawn on the wire to the controller", async () => {
+  const marksOfCut = async (to: string) => {
+    await show({
+      brokers: 3,
+      partitions: 1,
+      letters: ["A"],
+      changes: { links: [{ from: "broker-1", to, kind: "cut" }] },
+    });
+    return [await page.locator(".cv-break").count(), await page.locator('[data-link="cut"]').count()];
+  };
+  assert.deepEqual(await marksOfCut("broker-3"), [1, 0]);
+  assert.deepEqual(await marksOfCut("controller-101"), [0, 1]);
+});
+
+test("in a session, a rack has a menu, and a broker's requests can be held", async () => {
+  await show({ brokers: 3, partitions: 1, letters: ["A"] });
+  for (const [target, name] of [
+    ["rack:r2", "Start"],
+    ["broker-3", "Hold its Fetch requests"],
+  ]) {
+    await page.locator(`[data-menu="${target}"]`).click();
+    await page.getByRole("menuitem", { name }).click();
+  }
+  assert.deepEqual(await page.evaluate(() => harness.acts.slice(-2)), [
+    { kind: "start", target: "rack:r2" },
+    { kind: "hold", target: "broker-3", api: "Fetch" },
+  ]);
+  assert.deepEqual(await seriousViolations(page), []);
+});
+
+test("letters fit above a terminal and on a phone, and the oldest become a count", async () => {
+  const alphabet = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
+  for (const [width, height] of [
+    [1280, "300px"],
+    [390, "auto"],
+  ] as const) {
+    await page.setViewportSize({ width, height: 720 });
+    await page.locator("main").evaluate(async (main, height) => {
+      main.style.cssText = `margin:12px;height:${height}`;
+      // The view measures its box in the frame after the change.
+      for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+    }, height);
+
+    for (const partitions of [1, 3, 6]) {
+      for (const letters of [["Melding 1", "Melding 2"], alphabet]) {
+        await show({ brokers: 3, partitions, letters });
+        assert.deepEqual(await flawsOfLayout(page, 10), [], `${width} px, ${partitions} × ${letters.length}`);
+      }
+    }
+    const [count, ...rest] = await page.locator(".cv-slots").first().locator("li").allInnerTexts();
+    assert.deepEqual(rest, alphabet.slice(Number.parseInt(count, 10)));
+  }
 });

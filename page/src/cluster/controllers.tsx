@@ -14,7 +14,7 @@ import { portOf } from "./wires.tsx";
 
 /** Widths in em. A wide box has room for a word beside the id. */
 const NARROW_BOX = 4.2;
-const WIDE_BOX = 6;
+const WIDE_BOX = 7;
 const RULE = 10;
 const TITLE = 6;
 
@@ -105,22 +105,24 @@ function Controller({ view, node, title, isWide }: { view: View; node: NodeState
   const { name, status, controller: role = "voter" } = node;
   const troubles = troublesOf({ ...node, fenced: false }, view);
   const trouble = statusText(status) || troubles[0];
+  const timer = isWide && !node.broker ? timerOf(view, name) : undefined;
+  const rack = view.parts.has("racks") && !node.broker && node.rack && label("picture.rack.named", { rack: node.rack });
+  const remark =
+    isWide && timer === undefined && (role === "observer" ? label("picture.controller.observer_short") : rack);
   // The symbol of a status stands for its word, so that the id stays whole.
-  const note = trouble && (isWide ? trouble : fitting(1.3, trouble.split(" ")[0], "!"));
+  const note = trouble && (isWide && timer === undefined ? trouble : fitting(1.3, trouble.split(" ")[0], "!"));
   return (
     <div
       class={classes("cv-box cv-controller", `cv-${role}`, `cv-${status}`, view.cutOff.has(name) && "cv-cut-off")}
       data-controller={name}
       data-place={role === "active" ? "controller" : undefined}
     >
-      <Actor view={view} name={name} about={[label(ROLES[role]), statusWord(status), ...troubles]}>
+      <Actor view={view} name={name} about={[label(ROLES[role]), statusWord(status), rack, ...troubles]}>
         <b data-place={node.broker ? undefined : name}>{title}</b>{" "}
-        <small class={classes("cv-note", note && "bad strong")}>
-          {note || (role === "observer" && isWide && label("picture.controller.observer_short"))}
-        </small>
-        {isWide && !node.broker && (
+        <small class={classes("cv-note", note && "bad strong")}>{note || remark}</small>
+        {timer !== undefined && (
           <small>
-            <Timer view={view} timer={timerOf(view, name)} />
+            <Timer view={view} timer={timer} />
           </small>
         )}
       </Actor>

@@ -23,7 +23,7 @@ const SYMBOLS: readonly (readonly [string, string, ComponentChildren])[] = [
   ],
   ["the last stable offset; a transaction is open after it", "", [whole("cv-open"), middle("cv-stable")]],
   [
-    "a record of an aborted transaction; C and A are commit and abort markers",
+    "a record of an aborted transaction; ✓ and ✕ are commit and abort markers",
     "",
     whole("cv-kept cv-cell cv-aborted", "k3"),
   ],

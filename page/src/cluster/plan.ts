@@ -41,12 +41,14 @@ const MIN_LOG = SIZES.log;
 const MIN_GRID = 5;
 /** With more partitions than this, only one is shown beside the grid. */
 const MANY_PARTITIONS = 12;
-const FONTS = [1.3, 1.2, 1.1, 1.05, 1, 0.95, 0.9, 0.85, 0.8, 0.75, 0.7, 0.65, 0.6, 0.55, 0.5];
+const FONTS = [1.1, 1.05, 1, 0.95, 0.9, 0.85, 0.8, 0.75, 0.7, 0.65, 0.6, 0.55, 0.5];
 /** A smaller font cannot be read from the back of a hall, so nearly any other arrangement is better. */
 const LEGIBLE_FONT = 0.8;
 /** With this font, small text has 20 px in projector mode at 1280 × 720. */
 const PROJECTOR_FONT = 1.57;
-const PROJECTOR_FONTS = [PROJECTOR_FONT, 1.5, 1.4, ...FONTS];
+const PROJECTOR_FONTS = [PROJECTOR_FONT, 1.5, 1.4, 1.3, 1.2, ...FONTS];
+/** A box as wide as the screen, in rem, has long logs even with a larger font. */
+const WIDE_BOX = 75;
 /** Large text is worth a shorter log. */
 const PROJECTOR_MIN_LOG = 9;
 const MAX_STRETCH = 1.1;
@@ -148,7 +150,8 @@ export function planOf(shape: Shape, others: readonly Shape[], box: Box): Plan {
   const stacked =
     scrolls ||
     (!box.largeText && [shape, ...others].some(({ blocks }) => blocks.some(({ partitions }) => partitions.length > 1)));
-  const choices = (scrolls ? [PHONE_FONT] : box.largeText ? PROJECTOR_FONTS : FONTS).flatMap((font) =>
+  const usual = box.width >= WIDE_BOX ? [1.3, 1.2, ...FONTS] : FONTS;
+  const choices = (scrolls ? [PHONE_FONT] : box.largeText ? PROJECTOR_FONTS : usual).flatMap((font) =>
     (scrolls ? [false] : [true, false]).flatMap((beside) =>
       [false, true].flatMap((compact) =>
         perRow.map((blocksPerRow) => ({ font, beside, compact, blocksPerRow, stacked: stacked && !compact })),

@@ -44,7 +44,7 @@ export function shortenNumbered(name: string, limit: number): string {
 
 /** Returns the text in a record's cell. The value of a simulated producer, `shop-250`, says less than its key. */
 export function recordLabel({ key, value, marker }: RecordState): string {
-  if (marker !== undefined) return marker === "commit" ? "C" : "A";
+  if (marker !== undefined) return marker === "commit" ? "✓" : "✕";
   if (key === null || key === undefined) return shortenNumbered(value ?? "", 10);
   if (value === undefined || /^[\w.-]{1,40}-\d+$/.test(value ?? "")) return shorten(key, 10);
   return `${shorten(key, 6)}:${value === null ? "∅" : shorten(value, 6)}`;

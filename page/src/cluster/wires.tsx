@@ -69,13 +69,12 @@ export function Wires({ cuts, flights }: { cuts: readonly Cut[]; flights: readon
 
 function WireMarks({ cut, curve }: { cut: Cut; curve: Curve }) {
   // Wires that share an end are furthest apart near their other ends.
-  const along = 0.5 + 0.14 * Math.sign(cut.to.length - cut.from.length);
-  const [[x, y], [nextX, nextY]] = [pointAt(curve, along), pointAt(curve, along + 0.02)];
-  const angle = (Math.atan2(nextY - y, nextX - x) * 180) / Math.PI;
+  const along = 0.5 + 0.1 * Math.sign(cut.to.length - cut.from.length);
+  const [x, y] = pointAt(curve, along);
   return (
     <>
       {cut.kind === "cut" && (
-        <g transform={`translate(${x} ${y}) rotate(${angle})`}>
+        <g transform={`translate(${x} ${y})`}>
           <BreakMark />
         </g>
       )}
@@ -90,12 +89,12 @@ function WireMarks({ cut, curve }: { cut: Cut; curve: Curve }) {
   );
 }
 
-/** The gap in a horizontal wire at the origin. */
+/** The cross on a cut wire, at the origin. */
 export function BreakMark() {
   return (
     <>
-      <path class="cv-gap" d="M-.42 .45L-.02 -.45H.42L.02 .45Z" />
-      <path class="cv-break" d="M-.42 .45L-.02 -.45M.02 .45L.42 -.45" />
+      <circle class="cv-gap" r={0.45} />
+      <path class="cv-break" d="M-.27 -.27L.27 .27M-.27 .27L.27 -.27" />
     </>
   );
 }
