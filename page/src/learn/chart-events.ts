@@ -36,14 +36,17 @@ function processEvents({ film, nodes, clients }: Run): ChartEvent[] {
   });
 }
 
-/** A fault of the network is named after its smaller side. */
+/** A fault of the network is named after its smaller side, and a single link after both of its ends. */
 function linkEvents({ film }: Run): ChartEvent[] {
-  const links = (film.links ?? []).flatMap(({ kind, from, to, since, until }) =>
-    (from.length < to.length ? from : to).flatMap((name): ChartEvent[] => [
-      { at: since, key: `watch.event_${kind}`, name },
-      { at: until ?? Infinity, key: "watch.event_healed", name },
-    ]),
-  );
+  const links = (film.links ?? []).flatMap(({ kind, from, to, since, until }) => {
+    const [smaller, larger] = [from, to].sort((a, b) => a.length - b.length);
+    const isSingle = larger.length === 1;
+    const values = { other: larger };
+    return smaller.flatMap((name): ChartEvent[] => [
+      { at: since, key: isSingle ? `watch.event_link_${kind}` : `watch.event_${kind}`, name, values },
+      { at: until ?? Infinity, key: isSingle ? "watch.event_link_healed" : "watch.event_healed", name },
+    ]);
+  });
   const holds = (film.holds ?? []).flatMap(({ process: name, api, since, until }): ChartEvent[] => [
     { at: since, key: "watch.event_held", name, values: { api } },
     { at: until ?? Infinity, key: "watch.event_released", name, values: { api } },

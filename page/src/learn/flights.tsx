@@ -42,7 +42,7 @@ function Cargo({ move: { kind, letter } }: { move: Move }) {
   if (kind === "heartbeat") return <span class="word">♥</span>;
   if (kind !== "send" && kind !== "copy" && kind !== "read")
     return <span class="word">{label(`watch.flight_${kind}`, { message: letter?.label ?? "" })}</span>;
-  if (letter === undefined) return <span class="word">{label("watch.flight_retry")}</span>;
+  if (letter === undefined) return <span class="word">{label("watch.flight_send")}</span>;
   return <LetterChip chip={{ letter, state: kind === "read" ? "settled" : "pending" }} />;
 }
 
@@ -64,6 +64,6 @@ function pointOf(layer: HTMLElement, move: Move, progress: number): { x: number;
   const isBetweenControllers = move.kind === "candidacy" || move.kind === "vote";
   return {
     x: from.x + (to.x - from.x) * eased + (isBetweenLogs ? bend * Math.abs(to.y - from.y) : 0),
-    y: from.y + (to.y - from.y) * eased - (isBetweenControllers ? bend * Math.abs(to.x - from.x) : 0),
+    y: from.y + (to.y - from.y) * eased - (isBetweenControllers ? (bend * Math.abs(to.x - from.x)) / 2 : 0),
   };
 }

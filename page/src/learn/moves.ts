@@ -168,10 +168,18 @@ function placeOfAnswer(run: Run, message: SentMessage): string {
 
 /** Returns the requests of producers that added nothing to a log, and the responses that never arrived. */
 function fruitlessMoves(run: Run, frames: readonly Frame[], appends: readonly Append[]): Move[] {
-  // A frame does not say which messages it has, so it gets a letter only if no other is possible.
-  const onlyOpenLetter = (producer: string, at: Micros) => {
+  // A frame does not say which messages it has, so it gets a letter only if the broker has led no other's partition.
+  const onlyOpenLetter = (producer: string, broker: string, at: Micros) => {
     const open = sentMessages(run).filter((it) => it.producer === producer && it.sent <= at && at <= it.answered);
-    return open.length === 1 ? open[0].letter : undefined;
+    const possible = open.filter(({ partition: index }) => {
+      const partition = run.partitions[index];
+      return (
+        partition?.history.some(
+          ({ from, value }) => from <= at && nodeOf(run, partition, value.leader)?.name === broker,
+        ) ?? true
+      );
+    });
+    return possible.length === 1 ? possible[0].letter : undefined;
   };
   // A request has added a record if it is the last one that reached the broker before the append.
   const requests = frames.filter(({ name }) => name === "Produce");
@@ -189,9 +197,9 @@ function fruitlessMoves(run: Run, frames: readonly Frame[], appends: readonly Ap
     const { name, from, to, sent, taken } = frame;
     const isDropped = taken === null;
     if (name === "Produce" && !appended.has(frame))
-      return [{ kind: "send", at: taken ?? sent, from, to, letter: onlyOpenLetter(from, sent), isDropped }];
+      return [{ kind: "send", at: taken ?? sent, from, to, letter: onlyOpenLetter(from, to, sent), isDropped }];
     if (name === "Produce answer" && isDropped)
-      return [{ kind: "ack", at: sent, from, to, letter: onlyOpenLetter(to, sent), isDropped }];
+      return [{ kind: "ack", at: sent, from, to, letter: onlyOpenLetter(to, from, sent), isDropped }];
     return [];
   });
 }

@@ -8,8 +8,8 @@ import { changesOf } from "./changes.ts";
 import { reasonsAt } from "./reasons.ts";
 
 /** The characters that fit one line of the headline, and two lines of the note. */
-const HEADLINE_CHARS = 64;
-const NOTE_CHARS = 190;
+const HEADLINE_CHARS = 56;
+const NOTE_CHARS = 170;
 
 export interface Narration {
   readonly headline: string;

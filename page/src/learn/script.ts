@@ -26,6 +26,9 @@ const PACES = {
   quick: { speed: 1.6, maxMs: 3000 },
 };
 
+/** If a stop shows only one request and its response, the student needs time to read them. */
+const ONE_HOP_SPEED = 0.5;
+
 /** A lesson is calm. The answer to a click is quick. */
 export type Pace = keyof typeof PACES;
 
@@ -98,7 +101,8 @@ export function scriptOf(run: Run, from: Micros, to: Micros, pace: Pace = "calm"
   }
   waitUntil(to);
 
-  const speed = Math.max(PACES[pace].speed, durationOf(beats) / PACES[pace].maxMs);
+  const isOneHop = pace === "calm" && beats.length <= 2 && beats.every((beat) => !beat.isWait && beat.moves.length > 0);
+  const speed = Math.max(isOneHop ? ONE_HOP_SPEED : PACES[pace].speed, durationOf(beats) / PACES[pace].maxMs);
   return beats.map((beat) => ({ ...beat, ms: beat.ms / speed }));
 }
 
