@@ -1,15 +1,15 @@
 //! Tries the tabs Type and Check before a class does. No run of the scenario covers them.
 
-use play::{Call, Platform, Simulator};
 use scenario::ScenarioFile;
-use scenario::chapter::{Prompt, Tab};
-use serde_json::{Value, json};
+use scenario::chapter::Prompt;
+use serde_json::json;
 use shell::Shell;
+use shell::grade::{Attempt, Marker};
 
 use super::Warning;
 
 /// For how long the rehearsal of a task waits. That is longer than Kafka's default timeouts of sessions and of lag.
-const IDLE_MS: u32 = 60_000;
+const IDLE_TIME: &str = "60s";
 /// The number of lines of a command's output that an error quotes.
 const QUOTED_LINES: usize = 12;
 
@@ -37,42 +37,23 @@ pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Starts the task as the page does, and lets time pass. Fails if the set-up does.
+/// Marks an attempt without steps, and one that only waits. Fails if the set-up does.
 pub fn leave_task_untouched(chapter: &ScenarioFile, seed: u64) -> Result<Option<Warning>, String> {
-    if chapter.start_of(Tab::Check).is_none() {
-        return Ok(None);
+    let Some(task) = &chapter.chapter().task else { return Ok(None) };
+    let mut marker =
+        Marker::new(task, seed).map_err(|error| format!("error: {}: {error}", chapter.path.display()))?;
+
+    let untouched = marker.mark(&Attempt::default());
+    if let Some(broken) = untouched.invariants.iter().find(|invariant| !invariant.holds) {
+        let text = format!("nobody can solve the task: \"{}\" is broken from the start", broken.label);
+        let help = "end the set-up with an \"expect\" that waits until this invariant holds";
+        return Ok(Some(Warning::new(None, text, help)));
     }
 
-    let simulator = Simulator::new(String::new(), Platform::Native, Vec::new());
-    let mark = |key: &str, value: Value| -> Result<Value, String> {
-        let request = json!({ "session": "rehearsal", "wants": "mark", key: value });
-        let response = simulator.respond(Call::Play, request.to_string().as_bytes());
-        let marks: Value = serde_json::from_str(&response).expect("the simulator responds with JSON");
-
-        let errors = [&marks["refused"]["text"], &marks["crash"], &marks["failed"]];
-        if let Some(error) = errors.into_iter().find_map(Value::as_str) {
-            let path = chapter.path.display();
-            return Err(format!("error: {path}: the set-up of the task fails with seed {seed}: {error}"));
-        }
-        Ok(marks)
-    };
-
-    let at_start =
-        mark("start", json!({ "seed": seed, "text": chapter.text, "tab": "check", "name": chapter.name }))?;
-    let mut invariants = at_start["invariants"].as_array().into_iter().flatten();
-    if let Some(broken) = invariants.find(|invariant| invariant["holds"] == false) {
-        let text =
-            format!("nobody can solve the task: its invariant {} is broken from the start", broken["label"]);
-        return Ok(Some(Warning::new(
-            None,
-            text,
-            "end the set-up with an \"expect\" that waits until it holds",
-        )));
-    }
-
-    let text = if at_start["solved"] == true {
+    let waiting = Attempt { steps: vec![json!({ "wait": IDLE_TIME })], ..Attempt::default() };
+    let text = if untouched.is_solved() {
         "the task is solved before the student does anything"
-    } else if mark("inputs", json!([{ "kind": "wait", "ms": IDLE_MS }]))?["solved"] == true {
+    } else if marker.mark(&waiting).is_solved() {
         "the task is solved by waiting alone"
     } else {
         return Ok(None);
