@@ -16,7 +16,6 @@ import { portOf } from "./wires.tsx";
 const NARROW_BOX = 4.2;
 const WIDE_BOX = 7;
 const RULE = 10;
-const TITLE = 6;
 
 const ROLES = {
   active: "picture.controller.active",
@@ -83,10 +82,14 @@ function Quorum({
   const width = view.plan.scrolls ? Infinity : view.plan.blockWidth;
   const isWide = width >= controllers.length * WIDE_BOX + RULE;
   const spare = width - controllers.length * (isWide ? WIDE_BOX : NARROW_BOX);
-  const hasTitle = spare >= TITLE + RULE;
   return (
     <>
-      {hasTitle && <small class="cv-quorum-title">{label("picture.controllers")}</small>}
+      <div class="cv-quorum">
+        <small class="strong">{label("picture.controllers")}</small>
+        <small class={classes("cv-rule", hasActive && count >= values.needs ? "edge" : "bad")} title={rule}>
+          {fitting(spare / SMALL / RULE_DENSITY, ...texts) || texts.at(-1)}
+        </small>
+      </div>
       {controllers.map((node) => (
         <Controller
           key={node.name}
@@ -94,9 +97,6 @@ function Quorum({
           title={`${node.controller === "active" ? "★ " : ""}${node.id}`}
         />
       ))}
-      <small class={classes("cv-rule", hasActive && count >= values.needs ? "edge" : "bad")} title={rule}>
-        {fitting((spare - (hasTitle ? TITLE : 0)) / SMALL / RULE_DENSITY, ...texts) || texts.at(-1)}
-      </small>
     </>
   );
 }

@@ -3,7 +3,7 @@
 import { label } from "../labels.ts";
 import { LetterChip, MAX_LETTER_LENGTH, Shelf } from "./chip.tsx";
 import { type Column, line } from "./log-bar.tsx";
-import { logEndOf, type OffsetScale } from "./offset-scale.ts";
+import { logEndOf, type OffsetScale, SMALL } from "./offset-scale.ts";
 import type { Parts } from "./parts.ts";
 import type { LetterRoom, PartitionState, ReplicaState } from "./state.ts";
 import { abbreviate, CHAR_WIDTH, fitting } from "./text.ts";
@@ -14,6 +14,8 @@ const CELL = 2.7;
 const TIGHT_CELL = 1.7;
 const CELL_PADDING = 0.6;
 const STAR = 1.3;
+/** The count of the letters that have no room. letters.css repeats it. */
+const EARLIER = 2.1;
 const MARGIN = 0.25;
 /** The room that the title of the deleted letters needs, beyond that of one letter. */
 const DELETED_TITLE = 1.6;
@@ -50,13 +52,14 @@ export function letterScaleOf(partition: PartitionState, width: number, { parts,
   const pitch = Math.max(tight, Math.min(roomy, (width - fixed) / slots));
   const dropped = Math.max(0, ...partition.replicas.map(({ letters }) => letters?.dropped.length ?? 0));
   // Without the allowance, a rounding error could cost the last slot.
-  const fits = Math.max(2, Math.floor((width - fixed) / pitch + 0.01) - dropped);
+  const fitIn = (room: number) => Math.max(1, Math.floor(room / pitch + 0.01) - dropped);
 
   const end = logEndOf(partition);
-  const firstCell = end > fits ? end - fits + 1 : 0;
-  const slotOf = (offset: number) =>
-    offset < firstCell ? offset / firstCell : offset - firstCell + Math.sign(firstCell);
-  return { width, firstCell, stops: [0, firstCell], x: (offset) => lead + slotOf(offset) * pitch };
+  const firstCell = end > fitIn(width - fixed) ? end - fitIn(width - fixed - EARLIER) : 0;
+  const earlier = firstCell > 0 ? EARLIER : 0;
+  const x = (offset: number) =>
+    lead + (offset < firstCell ? (earlier * offset) / firstCell : earlier + (offset - firstCell) * pitch);
+  return { width, firstCell, stops: [0, firstCell], x };
 }
 
 function pitchOf(scale: OffsetScale): number {
@@ -77,7 +80,7 @@ export function Ruler({ column, isNamed }: { column: Column; isNamed: boolean })
   const rest = scale.width - scale.x(scale.firstCell + slots.length);
   return (
     <div class="cv-ruler" style={slotStyle(scale)} aria-hidden="true">
-      {scale.firstCell > 0 && <span>…</span>}
+      {scale.firstCell > 0 && <span class="cv-earlier">…</span>}
       {slots.map((offset) => (
         <span key={offset}>{offset}</span>
       ))}
@@ -126,18 +129,39 @@ export function LogLetters({ view: { parts }, column, replica, broker }: Props) 
           </li>
         ))}
       </ol>
-      {onDisk < end && (
-        <div
-          class="cv-unflushed"
-          data-from={onDisk}
-          style={{ left: `${scale.x(onDisk)}em`, width: `${scale.x(end) - scale.x(onDisk)}em` }}
-          aria-hidden="true"
-        >
-          <small>{label("picture.log.not_on_disk")}</small>
-        </div>
+      {parts.has("disk") && replica.log?.flushed !== undefined && (
+        <Disk scale={scale} flushed={Math.min(flushed, end)} end={end} />
       )}
       <Shelf kind="deleted" title={label("picture.log.dropped")} chips={dropped} />
       {hasWatermark && line(scale, partition.highWatermark, "cv-watermark")}
     </>
+  );
+}
+
+/** Underlines what is on the disk, and what is only in memory. A screen reader gets that with each letter. */
+function Disk({ scale, flushed, end }: { scale: OffsetScale; flushed: number; end: number }) {
+  const warning = flushed < end ? label("picture.log.not_on_disk") : "";
+  const border = scale.x(flushed);
+  const warningAt = Math.min(border, scale.width - warning.length * CHAR_WIDTH * SMALL);
+  const left = `${(100 * warningAt) / scale.width}%`;
+  const span = (first: number, next: number) => ({
+    left: `${scale.x(first)}em`,
+    width: `${scale.x(next) - scale.x(first)}em`,
+  });
+  return (
+    <div class="cv-disk" aria-hidden="true">
+      <i class="cv-flushed" style={span(0, flushed)} />
+      {flushed < end && <i class="cv-unflushed" data-from={flushed} style={span(flushed, end)} />}
+      {flushed > 0 && warningAt === border && (
+        <small class="soft" style={{ left }}>
+          {label("picture.log.on_disk")}
+        </small>
+      )}
+      {flushed < end && (
+        <small class="bad" style={{ left }}>
+          {warning}
+        </small>
+      )}
+    </div>
   );
 }

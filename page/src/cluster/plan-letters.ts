@@ -19,7 +19,7 @@ const MIN_CARD_SCALE = 0.7;
 
 /** Sizes in em. Those of cards repeat letters.css. */
 const TALLEST_ROW = 4.7;
-const DISK_NOTE = 1.1;
+const DISK_NOTE = 1.2;
 const RULE_WIDTH = 10.5;
 const CARD = { head: 2.7, line: 1.15, shelfTitle: 1.5, shelfRow: 2, padding: 1.1, chip: 2, chipPadding: 0.8, again: 3 };
 
@@ -35,7 +35,7 @@ function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts): Sizes {
     gap: 0.5,
     log: 7,
     broker: 3.4 + (parts.has("disk") ? DISK_NOTE : 0),
-    controllers: hasController ? 2.1 : 0,
+    controllers: hasController ? 2.2 : 0,
     heading: 2.5,
     axis: parts.has("high_watermark") ? 1.3 : 0.2,
     reader: 1.4,

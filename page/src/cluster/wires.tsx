@@ -123,7 +123,7 @@ function measure(view: HTMLElement): { em: number; ports: [string, Port][] } {
 }
 
 function curveBetween(a: Port, b: Port): Curve {
-  const reach = a.side === b.side ? Math.min(2.6, 1.25 * a.x, 0.7 + 0.26 * Math.abs(a.y - b.y)) : 1.6;
+  const reach = a.side === b.side ? Math.min(2.1, 1.25 * a.x, 0.7 + 0.26 * Math.abs(a.y - b.y)) : 1.6;
   return [
     [a.x, a.y],
     [a.x + a.side * reach, a.y],
