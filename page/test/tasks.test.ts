@@ -12,8 +12,8 @@ import { readFilmText } from "../src/film/read.ts";
 import { stopsOf } from "../src/learn/stops.ts";
 import { type Input, SessionConnection, type Start } from "../src/play/connection.ts";
 import { handInFile, type Marks } from "../src/play/marks.ts";
+import { startAt } from "../src/play/starts.ts";
 import type { Run } from "../src/run/run.ts";
-import { scenarioUntil } from "../src/scenario/branch.ts";
 import { readScenario } from "../src/scenario/scenario.ts";
 import { PROGRAM, skipWithout } from "./browser.ts";
 import { gradeText } from "./grade.ts";
@@ -69,7 +69,7 @@ async function assertClaim(file: string, { variant, stop, inputs, then }: Claim)
   const at = stopsOf(run).find(({ headline }) => headline === stop)?.at;
   assert.ok(at !== undefined, `There is no stop "${stop}".`);
 
-  const session = new SessionConnection({ play }, { seed: SEED, text: JSON.stringify(scenarioUntil(run, at)) });
+  const session = new SessionConnection({ play }, startAt(run, at));
   const { film, output } = await session.apply(inputs);
   assert.doesNotMatch(output, /^error: /m);
 

@@ -109,6 +109,9 @@ fn a_command_needs_the_control_of_what_it_does() {
         |kind: &str| tool(&format!("kafka-leader-election --all-topic-partitions --election-type {kind}"));
     for (offered, step, missing) in [
         ("cut", tool("kafka-topics --describe"), None),
+        ("cut", tool("kafka-console-producer --topic orders"), None),
+        ("cut", tool("kafka-console-consumer --topic groups --timeout-ms 100"), None),
+        ("cut", tool("kafka-console-consumer --topic orders --group billing"), Some("type")),
         ("cut", tool("kafka-topics --delete --topic orders"), Some("type")),
         ("min-isr", alter("min.insync.replicas=2"), None),
         ("min-isr", alter("min.insync.replicas=2,retention.ms=1"), Some("type")),
@@ -132,6 +135,9 @@ fn each_node_counts_as_a_fault_and_repairs_are_free() {
     let mut marker = marker(json!({ "max_faults": 2, "goals": [{ "label": "a", "expect": in_sync(1) }] }));
     let replace_disk = json!([{ "kill": "broker-3" }, { "wipe": "broker-3" }, { "start": "broker-3" }]);
     assert_eq!(mark(&mut marker, replace_disk).faults, 1);
+    let links = json!({ "between": [["broker-3"], "rest"] });
+    let twice = json!([{ "cut": links }, { "heal": links }, wait(1), { "cut": links }]);
+    assert_eq!(mark(&mut marker, twice).faults, 2);
     let forbidden = mark(&mut marker, json!([{ "kill": "brokers" }])).forbidden;
     assert!(matches!(forbidden, Some(Forbidden::TooManyFaults { max: 2, .. })), "{forbidden:?}");
 }

@@ -123,7 +123,7 @@ fn value_of<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
 }
 
 /// Pairs each option with its value. The tool and its subcommand have none.
-fn arguments(words: &[String]) -> Vec<(&str, Option<&str>)> {
+pub(super) fn arguments(words: &[String]) -> Vec<(&str, Option<&str>)> {
     let mut words = words.iter().map(String::as_str).peekable();
     let mut arguments = Vec::new();
     while let Some(word) = words.next() {

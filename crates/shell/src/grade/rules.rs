@@ -5,23 +5,23 @@
 use scenario::chapter::{Control, Task};
 use scenario::{Command, Cut, Heal, SendStep, Step, Target, Verb};
 use sim::runner::ScenarioRunner;
-use world::World;
 use world::intercept::Action;
+use world::{SimTime, World};
 
+use super::outputs::arguments;
 use super::result::Forbidden;
 
 /// Controls of which the task must have one. No task allows a step that needs an empty list.
 type AnyOf = &'static [Control];
 
 /// The tools that change nothing, whatever their options.
-const READING_TOOLS: [&str; 7] = [
+const READING_TOOLS: [&str; 6] = [
     "kafka-get-offsets",
     "kafka-groups",
     "kafka-log-dirs",
     "kafka-broker-api-versions",
     "kafka-replica-verification",
     "kafka-dump-log",
-    "kafka-console-consumer",
 ];
 /// The options with which the other tools change nothing.
 const READING_OPTIONS: [&str; 6] = ["--describe", "--list", "--generate", "--dry-run", "--help", "--version"];
@@ -42,8 +42,9 @@ pub(super) struct TaskRules {
     max_faults: Option<u32>,
     /// The task's own clients. See `saved::add_producer_copies` for others.
     clients: Vec<String>,
-    /// A session repeats the remaining cuts after it has healed one host, so each counts only once.
     cuts: Vec<Cut>,
+    /// In the instant in which a session heals one host, it repeats the cuts of the others. Those are no new faults.
+    healed_at: Option<SimTime>,
     /// The processes that the previous step has killed. To wipe one of them is part of the same fault.
     just_killed: Vec<String>,
     pub faults: u32,
@@ -57,6 +58,7 @@ impl TaskRules {
             max_faults: task.max_faults,
             clients: task.start.scenario.clients.iter().flat_map(|client| client.processes()).collect(),
             cuts: Vec::new(),
+            healed_at: None,
             just_killed: Vec::new(),
             faults: 0,
             broken: None,
@@ -81,7 +83,7 @@ impl TaskRules {
             return false;
         }
 
-        self.faults += self.new_faults(&step.verb, &subjects);
+        self.faults += self.new_faults(&step.verb, &subjects, world.now());
         let exceeded = self.max_faults.filter(|max| self.faults > *max);
         self.broken = exceeded.map(|max| Forbidden::TooManyFaults { step: describe(), max });
         self.broken.is_none()
@@ -137,7 +139,7 @@ impl TaskRules {
         needs
     }
 
-    fn new_faults(&mut self, verb: &Verb, subjects: &[String]) -> u32 {
+    fn new_faults(&mut self, verb: &Verb, subjects: &[String], now: SimTime) -> u32 {
         let killed = if matches!(verb, Verb::Kill(_)) { subjects.to_vec() } else { Vec::new() };
         let just_killed = std::mem::replace(&mut self.just_killed, killed);
         match verb {
@@ -145,7 +147,12 @@ impl TaskRules {
             Verb::Kill(_) | Verb::Stop(..) | Verb::PowerOff(..) | Verb::Pause(_) | Verb::Wipe(_) => {
                 subjects.len() as u32
             }
-            Verb::Cut(cut) if !self.cuts.contains(cut) => {
+            Verb::Heal(_) => {
+                self.healed_at = Some(now);
+                0
+            }
+            Verb::Cut(cut) if self.healed_at == Some(now) && self.cuts.contains(cut) => 0,
+            Verb::Cut(cut) => {
                 self.cuts.push(cut.clone());
                 1
             }
@@ -190,7 +197,7 @@ fn needs_of_send(send: &SendStep) -> Vec<AnyOf> {
 }
 
 fn needs_of_command(command: &Command) -> Vec<AnyOf> {
-    if only_reads(&command.words) {
+    if is_always_allowed(&command.words) {
         return Vec::new();
     }
 
@@ -220,16 +227,26 @@ fn needs_of_command(command: &Command) -> Vec<AnyOf> {
     needs
 }
 
-fn only_reads(words: &[String]) -> bool {
-    let tool = words[0].as_str();
+/// True for a command that only reads, or that does no more than the button Send.
+fn is_always_allowed(words: &[String]) -> bool {
     let has = |wanted: &str| words.iter().any(|word| word == wanted);
-    if READING_TOOLS.contains(&tool) {
-        // A consumer that joins a group takes partitions from its members, and commits offsets.
-        return tool != "kafka-console-consumer"
-            || !words.iter().any(|word| word.contains("group") || word.contains("config"));
+    let mut options = arguments(&words[1..])
+        .into_iter()
+        .filter(|(name, _)| !["--bootstrap-server", "--topic"].contains(name));
+    // A consumer that joins a group takes partitions from its members, and commits offsets.
+    let may_name_group = |word: &str| word.contains("group") || word.contains("config");
+
+    match words[0].as_str() {
+        _ if READING_OPTIONS.into_iter().any(has) => true,
+        "kafka-console-producer" => options.next().is_none(),
+        "kafka-console-consumer" => {
+            !options.any(|(name, value)| may_name_group(name) || value.is_some_and(may_name_group))
+        }
+        tool => {
+            READING_TOOLS.contains(&tool)
+                || READING_SUBCOMMANDS.iter().any(|(name, word)| *name == tool && has(word))
+        }
     }
-    READING_OPTIONS.into_iter().any(has)
-        || READING_SUBCOMMANDS.iter().any(|(name, word)| *name == tool && has(word))
 }
 
 /// True for the command behind the control `min-isr`.
