@@ -99,15 +99,18 @@ impl Part {
     }
 }
 
-/// True if a text has a fenced code block, and is no script that writes one with a here-document.
-pub fn has_fenced_block(text: &str) -> bool {
-    let mut events = Parser::new(text).into_offset_iter();
-    let first = events.find(|(event, range)| {
+/// True if a text has a fenced code block or the definition of a link, and is no script that writes such a text.
+pub fn is_markdown(text: &str) -> bool {
+    let parser = Parser::new(text);
+    let definition = parser.reference_definitions().iter().map(|(_, link)| link.span.start).min();
+    let fence = parser.into_offset_iter().find(|(event, range)| {
         // Plain text underlines its headings with tildes, so a fence of tildes must name a language.
         matches!(event, Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info)))
             if !info.is_empty() || text[range.clone()].trim_start().starts_with('`'))
     });
-    first.is_some_and(|(_, range)| !text.starts_with("#!") && !text[..range.start].contains("<<"))
+
+    let mark = fence.map(|(_, range)| range.start).or(definition);
+    mark.is_some_and(|at| !text.starts_with("#!") && !text[..at].contains("<<"))
 }
 
 /// Returns the parts of a text whose lines end with LF. Blocks in lists and quotations count too.
@@ -218,16 +221,17 @@ mod tests {
     }
 
     #[test]
-    fn markdown_is_recognised_by_a_fenced_block() {
+    fn markdown_is_recognised_by_its_content() {
         for (text, expected) in [
             ("Run:\n```\nls\n```\n", true),
             ("1. Run:\n   ~~~sh\n   cat <<EOF\n   ~~~\n", true),
+            ("See [the tools].\n\n[the tools]: tools.html\n", true),
             ("# A comment\n\n    ls\n", false),
             ("Title\n~~~~~\nls\n", false),
             ("cat > README.md <<'EOF'\n```\nls\n```\nEOF\n", false),
             ("#!/bin/sh\necho '\n```\n'\n", false),
         ] {
-            assert_eq!(has_fenced_block(text), expected, "{text}");
+            assert_eq!(is_markdown(text), expected, "{text}");
         }
     }
 

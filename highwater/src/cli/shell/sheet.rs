@@ -31,7 +31,7 @@ pub fn read(path: &Path) -> Result<Sheet, String> {
     let text = read_text(path).map_err(|error| format!("error: {}: {error}", path.display()))?;
     let is_markdown = has_markdown_name(path) || Sheet::is_markdown(&text);
     let sheet = if is_markdown { Sheet::new(&text) } else { Sheet::plain(&text) };
-    if !sheet.has_code() {
+    if has_markdown_name(path) && !sheet.has_code() {
         let path = scenario::text::quote_path(path);
         return Err(format!(
             "error: {path} has no code blocks\n  = help: highwater shell < {path} runs all its lines; in PowerShell, use \

@@ -65,7 +65,7 @@ impl Sheet {
 
     /// True if a text is Markdown by its content, whatever the name of its file.
     pub fn is_markdown(text: &str) -> bool {
-        markdown::has_fenced_block(&unix_lines(text))
+        markdown::is_markdown(&unix_lines(text))
     }
 
     /// Takes all lines of a text as one block of commands.
