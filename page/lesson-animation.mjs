@@ -32,7 +32,7 @@ const browser = await chromium.launch({
 });
 const page = await browser.newPage({ viewport: SCREEN, colorScheme: "light" });
 await page.goto(pathToFileURL(html).href);
-await page.locator(".scene").waitFor();
+await page.locator(".cv-frame").waitFor();
 // With a stopped clock, the frames do not depend on the speed of this machine.
 await page.clock.install({ time: 0 });
 await page.clock.pauseAt(60_000);
@@ -42,7 +42,7 @@ const frames = [];
 await addFrame(STOP_MS);
 while (!(await page.locator("h1").innerText()).startsWith(LAST_HEADLINE)) {
   await page.keyboard.press("ArrowRight");
-  while ((await page.locator(".scene-frame").getAttribute("aria-busy")) === "true") {
+  while ((await page.locator(".cv-frame").getAttribute("aria-busy")) === "true") {
     await addFrame(FRAME_MS);
     await page.clock.runFor(PAGE_MS);
   }

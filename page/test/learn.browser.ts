@@ -5,6 +5,8 @@ import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import type { BrowserContextOptions, Page } from "playwright-core";
 import { launch, open, pageOfRun, pageWithFilmsOf, scenarioFile, seriousViolations } from "./browser.ts";
+import { fieldsOf } from "../src/play/starts.ts";
+import { readScenario, stepsIn } from "../src/scenario/scenario.ts";
 import { flawsOfLayout } from "./lesson-layout.ts";
 import { LESSON_FILES, writeCourse } from "./lesson-runs.ts";
 import { headline, PHONE, PROJECTOR } from "./student.ts";
@@ -70,8 +72,10 @@ test("a remote reaches every stop, where nothing overlaps, is cut off, or is too
     assert.deepEqual(await flawsOfLayout(page, 16), [], stop);
   }
 
-  const written = readFileSync("test/course.txt", "utf8").matchAll(/(?<=\n\n)[^#\n].*/g);
-  assert.deepEqual(seen, new Set([...written].map(([headline]) => headline)));
+  const written = LESSON_FILES.map((file) => readScenario(readFileSync(file, "utf8")))
+    .flatMap(({ steps, variants }) => [steps, ...Object.values(fieldsOf(variants)).map((it) => fieldsOf(it).then)])
+    .flatMap((steps) => stepsIn(steps).flatMap(({ show }) => show ?? []));
+  assert.deepEqual(seen, new Set(written));
   assert.deepEqual(problems, []);
 });
 
@@ -116,7 +120,7 @@ test("a message flies between two stops, and the first press skips to the end", 
   await page.clock.runFor(800);
   assert.deepEqual([await page.locator(".flights .label").allInnerTexts(), await logOf(page, "broker-1")], [["A"], []]);
   const [shop, flight, log] = await Promise.all(
-    ['[data-place="shop"]', ".flight", ".cells"].map((selector) => page.locator(selector).first().boundingBox()),
+    ['[data-place="shop"]', ".flight", '[data-place="orders-0 broker-1 0"]'].map((selector) => page.locator(selector).first().boundingBox()),
   );
   assert.ok(shop && flight && log && shop.x < flight.x && flight.x < log.x, JSON.stringify([shop, flight, log]));
 
