@@ -21,7 +21,7 @@ const IMPORTANCE = [
   "change.no_leader",
   "change.leader",
   "change.truncated",
-  "change.not_on_disk",
+  "change.gone",
   "change.no_controller",
   "change.controller",
   "change.left_isr",
@@ -129,7 +129,7 @@ function logChanges({ run, since, after }: Comparison): Change[] {
           appended > since && message !== undefined && now.findIndex((other) => other.message === message) < index,
       );
 
-      const key = log?.truncated?.byDisk ? "change.not_on_disk" : "change.truncated";
+      const key = log?.truncated?.byDisk ? "change.gone" : "change.truncated";
       const values = { broker: brokerName(run, partition, broker) };
       return [
         ...removed.map(({ letter }): Change => ({ key, name: letter.label, values })),
@@ -147,10 +147,11 @@ function leaderChanges({ run, before, after }: Comparison): Change[] {
     if (leader !== null && leader !== then.leader)
       return [{ key: "change.leader", name, values: { broker: nameOf(leader) } }];
 
+    const runs = (id: number) => after.nodes.some((node) => node.name === nameOf(id) && node.status === "running");
     const isStale = ({ replicas }: PartitionState, id: number) =>
       replicas.some(({ broker, staleLeader }) => broker === id && staleLeader);
     return now.replicas
-      .filter(({ broker }) => isStale(then, broker) && !isStale(now, broker))
+      .filter(({ broker }) => isStale(then, broker) && !isStale(now, broker) && runs(broker))
       .map(({ broker }) => ({ key: "change.stepped_down", name: nameOf(broker) }));
   });
 }

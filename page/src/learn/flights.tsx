@@ -49,8 +49,10 @@ function Cargo({ move: { kind, letter } }: { move: Move }) {
 /** Returns null if an end of the move is not drawn, as a hidden controller is not. */
 function pointOf(layer: HTMLElement, move: Move, progress: number): { x: number; y: number } | null {
   const origin = layer.getBoundingClientRect();
+  const find = (place = "") => layer.parentElement?.querySelector(`[data-place="${CSS.escape(place)}"]`);
   const centreOf = (place: string) => {
-    const box = layer.parentElement?.querySelector(`[data-place="${CSS.escape(place)}"]`)?.getBoundingClientRect();
+    // A narrow screen leaves out links and old cells. The second word of their place is their broker.
+    const box = (find(place) ?? find(place.split(" ")[1]))?.getBoundingClientRect();
     return box && { x: box.x + box.width / 2 - origin.x, y: box.y + box.height / 2 - origin.y };
   };
   const from = centreOf(move.from);

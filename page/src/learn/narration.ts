@@ -80,7 +80,7 @@ function actionOf(input: Input, elapsed: Micros): string {
     case "release":
       return label(`change.you_${input.kind}`, { name: targetName(input.target), api: input.api });
     case "heal_link":
-      return label("change.you_heal", { name: targetName(input.target) });
+      return label("change.you_heal_link", { name: targetName(input.target), other: targetName(input.other) });
     default:
       return label(`change.you_${input.kind}`, { name: targetName(input.target) });
   }
