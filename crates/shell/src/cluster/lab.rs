@@ -87,6 +87,7 @@ pub struct Lab {
     /// `None` while the simulation is running, and after the simulator has crashed.
     pub(crate) sim: Option<Box<(World, ScenarioRunner)>>,
     pub(super) setup: Setup,
+    is_filmed: bool,
     pub(super) steps: Vec<SessionStep>,
     /// Expectations for what the user has seen, each with the number of steps that precede it.
     pub(crate) observed: Vec<(usize, Value)>,
@@ -133,6 +134,7 @@ impl Lab {
         let mut lab = Lab {
             sim: Some(Box::new((world, runner))),
             setup: Setup { document, ..setup.clone() },
+            is_filmed,
             steps: Vec::new(),
             observed: Vec::new(),
             tools: SortedMap::new(),
@@ -187,7 +189,7 @@ impl Lab {
     }
 
     pub(crate) fn is_filmed(&self) -> bool {
-        self.sim().is_some_and(|(_, runner)| runner.observer.recorder.is_recording())
+        self.is_filmed
     }
 
     /// True if the simulator has failed and the world was lost.
