@@ -126,7 +126,7 @@ test("a message flies between two stops, and the first press skips to the end", 
 
   await page.keyboard.press("ArrowRight");
   await page.clock.runFor(50);
-  assert.deepEqual([await page.locator(".flights .label").count(), await logOf(page, "broker-3")], [0, ["A"]]);
+  assert.deepEqual([await page.locator(".flights .label").count(), await logOf(page, "broker-1")], [0, ["A"]]);
   assert.deepEqual([await headline(page), problems], ["shop sends A to one broker, the leader.", []]);
 });
 
@@ -135,7 +135,7 @@ test("Details opens at the same moment, and leads back", async () => {
   await click(page, "An unclean election");
   await clickNext(page, 1);
   await click(page, "Details");
-  await page.getByText("ISR [1]").first().waitFor();
+  await page.getByTitle("ISR [1]").first().waitFor();
 
   await page.waitForURL(({ hash }) => hash.includes("show=") && !hash.includes("view="));
   await page.reload();

@@ -14,7 +14,7 @@ import {
   openSimulator,
   serve,
 } from "./simulator.ts";
-import { fillIn } from "./student.ts";
+import { fillIn, seen as seenPicture } from "./student.ts";
 
 let browser: Browser;
 
@@ -36,7 +36,7 @@ async function enter(page: Page, text: string): Promise<void> {
 
 /** Returns the members of the first ISR in the cluster view. */
 async function isr(page: Page): Promise<string> {
-  return /ISR \[?([\d,]*\d)/.exec(await cluster(page).innerText())?.[1].replaceAll(",", " ") ?? "";
+  return Object.values((await seenPicture(page)).isr)[0]?.join(" ") ?? "";
 }
 
 test("a pasted lab sheet shrinks and grows the ISR, and its saved file has the same digest natively", async () => {
@@ -80,7 +80,7 @@ test("clicks build and break a cluster, are undone, and travel in a link", async
   // Only the clock lets the controller notice it.
   await enter(page, "pace 100x");
   await cluster(page)
-    .getByText(/ISR \[?2,3(?!,)/)
+    .getByTitle("ISR [2,3]")
     .waitFor();
   await press(page, "Stop the clock");
   const sent = await digest(page);
