@@ -129,13 +129,17 @@ fn a_course_names_the_answer_that_does_not_go_as_expected() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_course_is_one_small_file_with_a_film_of_every_answer() {
     let folder = folder("lessons-course");
-    let (code, printed) = highwater(&folder, &["learn", "--html", "course.html", "--films-only"]);
-    assert!(code == 0 && !printed.contains("warning"), "{printed}");
-    let page = std::fs::read_to_string(folder.join("course.html")).unwrap();
+    let lessons = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/lessons");
+    let files: Vec<PathBuf> = lessons.read_dir().unwrap().map(|file| file.unwrap().path()).collect();
 
-    let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
-    let files = scenarios.join("lessons").read_dir().unwrap();
-    let texts = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
+    // As files, the chapters are reviewed like a teacher's own.
+    let mut args = vec!["learn", "--html", "course.html", "--films-only"];
+    args.extend(files.iter().map(|file| file.to_str().unwrap()));
+    let (code, printed) = highwater(&folder, &args);
+    assert!(code == 0 && !printed.contains("warning"), "{printed}");
+
+    let page = std::fs::read_to_string(folder.join("course.html")).unwrap();
+    let texts = files.iter().map(|file| std::fs::read_to_string(file).unwrap());
     let runs: usize = texts.map(|text| 1 + text.matches("\"answer\":").count()).sum();
 
     assert_eq!(page.matches("<script type=\"application/x-highwater-film\">").count(), runs);
@@ -229,6 +233,11 @@ fn an_author_learns_what_a_class_would_stumble_over() {
             task_with(json!({ "steps": [{ "expect": { "client": "shop", "acked": 1 } }] })),
             1,
             "the set-up of the task fails",
+        ),
+        (
+            json!({ "chapter": { "type": { "prompts": [{ "show": "List", "type": "kafka-topcs" }] } } }),
+            1,
+            "this command fails",
         ),
         (prompt("1+1"), 1, "this command does not print \"1+1\"\n  | 2\n"),
     ] {

@@ -88,9 +88,10 @@ pub fn learn(args: &LearnArgs) -> Result<u8, String> {
         return write(html, &course, args);
     }
 
-    // The tests review the built-in chapters, so a student does not wait for that.
-    for chapter in course.iter().filter(|chapter| chapter.argument.exists()) {
-        page::print_failures(&review(chapter, args.seed)?.recordings);
+    for chapter in course.iter().filter(|chapter| needs_review(chapter)) {
+        let recordings = page::record_films(chapter, &PageRuns::default())?;
+        review(chapter, &recordings, args.seed)?;
+        page::print_failures(&recordings);
     }
     let view = match &args.chapters[..] {
         [name] if chapters::is_challenge(name) => format!("&lab={}&tab=check", course[0].file.name),
@@ -145,17 +146,14 @@ fn has_watch(file: &ScenarioFile) -> bool {
     file.variant(None).is_ok_and(|scenario| scenario.steps.iter().any(is_stop))
 }
 
-/// The result of running all tabs of a chapter.
-struct Review {
-    /// The lesson, followed by its answers.
-    recordings: Vec<Recording>,
-    has_failed_tab: bool,
+/// A test reviews the built-in chapters, so nobody else has to wait for that.
+fn needs_review(chapter: &Input) -> bool {
+    chapter.argument.exists()
 }
 
-/// Runs all tabs of a chapter. Prints its warnings, and the errors of Type and Check.
-fn review(chapter: &Input, seed: OneSeed) -> Result<Review, String> {
+/// Prints the warnings of a chapter, and the errors of its Type and Check. Returns the number of errors.
+fn review(chapter: &Input, recordings: &[Recording], seed: OneSeed) -> Result<usize, String> {
     let file = &chapter.file;
-    let recordings = page::record_films(chapter, &PageRuns { seed, ..PageRuns::default() })?;
     let seed = seed.given.or(chapter.seed()).unwrap_or(page::DEFAULT_SEED);
 
     let mut warnings = Vec::from_iter(recordings.iter().find_map(|recording| room::warning(&recording.film)));
@@ -183,7 +181,7 @@ fn review(chapter: &Input, seed: OneSeed) -> Result<Review, String> {
         }
     }
     errors.iter().for_each(|error| out::eprintln(error));
-    Ok(Review { recordings, has_failed_tab: !errors.is_empty() })
+    Ok(errors.len())
 }
 
 /// Returns the exit code. A chapter that has failed is written too, so that its author can look at it.
@@ -196,9 +194,11 @@ fn write(html: &Path, course: &[Input], args: &LearnArgs) -> Result<u8, String> 
     let mut recordings: Vec<Recording> = Vec::new();
     let mut has_failed_tab = false;
     for chapter in course {
-        let review = review(chapter, args.seed)?;
-        recordings.extend(review.recordings);
-        has_failed_tab |= review.has_failed_tab;
+        let own = page::record_films(chapter, &PageRuns { seed: args.seed, ..PageRuns::default() })?;
+        if needs_review(chapter) {
+            has_failed_tab |= review(chapter, &own, args.seed)? > 0;
+        }
+        recordings.extend(own);
     }
     let films: Vec<&str> = recordings.iter().map(|recording| recording.film.as_str()).collect();
     let page = ::page::page(&films, simulator);

@@ -23,13 +23,23 @@ pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<(), String> {
     for Prompt { line, typed, prints } in &tab.prompts {
         let output = shell.line(typed.trim_end()).text;
         let found = prints.iter().try_fold(0, |from, pattern| pattern.find(&output, from).ok_or(pattern));
-        let Err(missing) = found else { continue };
+        // A command that fails silently, as grep does without a match, may be the point of its prompt.
+        let has_failed = shell.status() != 0 && !output.trim().is_empty();
+        let (problem, help) = match found {
+            Err(missing) => (
+                format!("does not print {missing}"),
+                "correct \"prints\" or its order, or let time pass first, as in \"sleep 15; …\"",
+            ),
+            Ok(_) if has_failed && prints.is_empty() => {
+                ("fails".to_owned(), "correct it; if it is meant to fail, put its error into \"prints\"")
+            }
+            Ok(_) => continue,
+        };
 
         let quoted: Vec<String> =
             output.lines().take(QUOTED_LINES).map(|line| format!("  | {line}\n")).collect();
         let error = format!(
-            "error: {path}:{line}: with seed {seed}, this command does not print {missing}\n{}  \
-             = help: correct \"prints\" or its order, or let time pass first, as in \"sleep 15; …\"",
+            "error: {path}:{line}: with seed {seed}, this command {problem}\n{}  = help: {help}",
             quoted.concat()
         );
         return Err(tab.start.scenario.secrets.hide(&error).into_owned());
