@@ -194,7 +194,7 @@ check rdkafka 30 rustfmt "tests/interop/rdkafka/run"
 
 job nightly kafka
 check releases 120 "checked python java kcat" "tests/interop/releases --highwater $checked"
-check lessons-on-kafka 70 "checked java page-modules chromium" "cd page && HIGHWATER=../$checked KAFKA=4.3.1 node check course"
+check lessons-on-kafka 70 "checked java page-modules chromium" "cd page && HIGHWATER=../$checked LESSON_SEEDS=20 KAFKA=4.3.1 node check course"
 
 job nightly interop
 check kafka-bugs 60 "python java" "tests/interop/kafka-bugs"

@@ -39,10 +39,15 @@ export function draw(run: Run, at: number, hidden: readonly string[] = [], drawn
 
 /** Returns the descendants that have this tag or class. */
 export function select(tag: Tag, wanted: string): Tag[] {
-  const matches = ({ name, props }: Tag) => name === wanted || String(props.class).split(" ").includes(wanted);
-  return tag.children.flatMap((child) =>
-    typeof child === "string" ? [] : [...(matches(child) ? [child] : []), ...select(child, wanted)],
-  );
+  const word = ` ${wanted} `;
+  const found: Tag[] = [];
+  const visit = (child: Tag | string) => {
+    if (typeof child === "string") return;
+    if (child.name === wanted || ` ${child.props.class} `.includes(word)) found.push(child);
+    child.children.forEach(visit);
+  };
+  tag.children.forEach(visit);
+  return found;
 }
 
 /** Returns the text that can be seen. */

@@ -213,10 +213,26 @@ export class Truth {
     const isLasting = (fact: FilmFact) => fact.kind === "partition" && this.stateOf(partition, fact.at) === fact;
     const lastLeader = this.lastFact(at, (fact) => isLasting(fact) && fact.leader !== -1)?.leader ?? -1;
 
-    const leaderLog = this.logOf(partition, lastLeader, at).log;
+    // What a leader had committed stays committed in the picture, even if its own disk loses it while it is down.
+    const term = this.lastFact(
+      at,
+      (fact) =>
+        fact.who === this.nodeName(lastLeader) &&
+        fact.partition === partition &&
+        ["leads", "follows"].includes(fact.kind),
+    );
+    const end = this.film.facts.find(
+      (fact) => term?.kind === "leads" && fact.who === term.who && fact.state === "down" && fact.at > term.at,
+    );
+    const ledUntil = Math.min(at, (end?.at ?? Infinity) - 1);
+    const hasShrunk =
+      this.logOf(partition, lastLeader, at).log.length < this.logOf(partition, lastLeader, ledUntil).log.length;
+    const asOf = hasShrunk ? ledUntil : at;
+
+    const leaderLog = this.logOf(partition, lastLeader, asOf).log;
     const process = this.film.processes.indexOf(this.nodeName(lastLeader));
     const known = this.tables.watermarks.findLast(
-      (it) => it.partition === partition && it.process === process && it.at <= at,
+      (it) => it.partition === partition && it.process === process && it.at <= asOf,
     );
     const watermark = Math.min(leaderLog.length, known?.offset ?? 0);
 
@@ -252,15 +268,15 @@ export class Truth {
     const name = this.nodeName(broker);
     const { leader, isr, replicas } = this.stateOf(partition, at);
     const status = this.statusOf(name, at);
-    if (status !== "") return leader === broker ? `${status} ★` : status;
-    if (!replicas.includes(broker)) return "no replica";
-    if (leader === broker) return "★ leader";
+    if (!replicas.includes(broker)) return status || "no replica";
+    if (leader === broker) return status === "" ? "★ leader" : `${status} ★`;
 
     const endsRole = (fact: FilmFact) =>
       fact.state === "down" || (fact.kind === "follows" && fact.partition === partition);
     const beginsRole = (fact: FilmFact) => fact.kind === "leads" && fact.partition === partition;
     const own = this.lastFact(at, (fact) => fact.who === name && (beginsRole(fact) || endsRole(fact)));
-    if (own?.kind === "leads") return "☆ old leader";
+    if (own?.kind === "leads") return status === "" ? "☆ old leader" : `${status} ☆`;
+    if (status !== "") return status;
     return isr.includes(broker) ? "in sync" : "out of sync";
   }
 }

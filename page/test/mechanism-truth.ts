@@ -36,12 +36,17 @@ function controllerLines(truth: Truth, at: number): string[] {
     ({ name }) => !["down", "halted", "paused"].includes(truth.processState(name, at) ?? "down"),
   );
   const active = alive.find(({ name }) => name === winner && !hasEnded);
+  // A controller's box has room for one of its status, its timer and its rack.
+  const hasTimer = (name: string) => timerLines(truth.film, at).some((line) => line.includes(` ${name} `));
+  const rackOf = ({ name, rack, roles }: Film["nodes"][number]) =>
+    rack && roles.length === 1 && !hasTimer(name) ? `rack ${rack}` : "";
+
   const majority = Math.ceil((controllers.length + 1) / 2);
   const rule = active === undefined && alive.length >= majority ? "none is active" : `needs ${majority}`;
   return [
     `controllers: ${alive.length} of ${controllers.length} alive, ${rule}`,
     ...controllers.map((node) =>
-      `controllers: ${node === active ? "★ " : ""}${node.id} ${truth.statusOf(node.name, at)}`.trim(),
+      `controllers: ${node === active ? "★ " : ""}${node.id} ${truth.statusOf(node.name, at) || rackOf(node)}`.trim(),
     ),
   ];
 }

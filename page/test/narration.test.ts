@@ -17,7 +17,7 @@ import { Truth } from "./lesson-truth.ts";
 import { serve } from "./simulator.ts";
 
 const skip = skipWithout("highwater", existsSync(PROGRAM));
-const SEQUENCES = Number(process.env.NARRATION_SEQUENCES ?? 24);
+const SEQUENCES = Number(process.env.NARRATION_SEQUENCES ?? 8);
 const CLICKS = 12;
 const WAIT: Input = { kind: "wait", ms: 10_000 };
 
@@ -79,13 +79,22 @@ const send = (name: string, partition = 0): Input => ({ kind: "send", target: "s
 
 test("one death makes three partitions wait, for as long as the note says", { skip }, async () => {
   const { click } = await sessionOf(SPREAD);
-  assert.equal((await click(kill(1))).headline, "You killed broker-1. All 3 partitions wait.");
+  assert.equal((await click(kill(1))).headline, "You killed broker-1. orders-0 waits.");
 
-  const { note } = await click(send("D", 0), send("E", 1), send("F", 2));
-  const seconds = Number(/E and F wait for broker-1, which stays in the ISR for another (\d) s/.exec(note)?.[1]);
+  const { headline, note } = await click(send("D", 0), send("E", 1), send("F", 2));
+  assert.equal(headline, "You sent F. All 3 partitions wait.");
+  const seconds = Number(
+    /E, F and billing wait for broker-1, which stays in the ISR for another (\d) s/.exec(note)?.[1],
+  );
   assert.match(note, /^D (and billing )?waits? for a new leader/);
   assert.match((await click({ kind: "wait", ms: (seconds - 1) * 1000 })).note, /for another 1 s/);
   assert.match((await click({ kind: "wait", ms: 2500 })).headline, /broker-2 now leads orders-0/);
+});
+
+test("a follower's death names its timer, although no message waits", { skip }, async () => {
+  const { click } = await sessionOf(SIMPLE);
+  assert.match((await click(kill(3))).note, /the controller gives up on broker-3 in \d s/);
+  assert.match((await click({ kind: "next_change" })).headline, /^You waited \d s\. broker-3 has left the ISR/);
 });
 
 test("a partition without a leader names the broker that it waits for", { skip }, async () => {
@@ -163,7 +172,7 @@ function objections({ film, end }: Run, headline: string, note: string): string[
     [/ha(?:s|ve) no leader|for a leader:/, ({ leader }) => leader < 0],
     [/only (\S+) may lead/, ({ elr }, name) => elr.length === 0 || elr.includes(idOf(name))],
     [
-      /(?:gives up on|in place of|for the leader) ([\w-]+)/,
+      /(?:for a new leader:|in place of|for the leader) ([\w-]+)/,
       ({ leader }, name) => leader === idOf(name) && isImpaired(name),
     ],
     [

@@ -21,7 +21,6 @@ const IMPORTANCE = [
   "change.no_leader",
   "change.leader",
   "change.truncated",
-  "change.gone",
   "change.no_controller",
   "change.controller",
   "change.left_isr",
@@ -41,9 +40,20 @@ const IMPORTANCE = [
   "change.fenced",
   "change.running",
   "change.stepped_down",
+  "change.not_on_disk",
+  "change.gone",
   "change.read",
   "change.committed",
 ] as const satisfies readonly LabelKey[];
+
+/** From this change on, it is more important to say that something waits. */
+const FIRST_MINOR = IMPORTANCE.indexOf("change.fenced");
+
+export interface Changes {
+  readonly major: readonly string[];
+  readonly minor: readonly string[];
+  readonly hasLoss: boolean;
+}
 
 interface Change extends Statement {
   readonly key: (typeof IMPORTANCE)[number];
@@ -57,7 +67,7 @@ interface Comparison {
 }
 
 /** `target` is what the student has acted on. Its new status is no news. */
-export function changesOf(run: Run, since: Micros, target?: string): { sentences: string[]; hasLoss: boolean } {
+export function changesOf(run: Run, since: Micros, target?: string): Changes {
   const comparison = { run, since, before: clusterStateAt(run, since), after: clusterStateAt(run, run.end) };
   const changes = [
     ...(hasLetters(run) ? [...messageChanges(comparison), ...logChanges(comparison)] : countChanges(comparison)),
@@ -68,9 +78,10 @@ export function changesOf(run: Run, since: Micros, target?: string): { sentences
     ...groupChanges(comparison),
   ];
 
-  changes.sort((a, b) => IMPORTANCE.indexOf(a.key) - IMPORTANCE.indexOf(b.key));
+  changes.sort((a, b) => IMPORTANCE.indexOf(a.key) - IMPORTANCE.indexOf(b.key) || a.name.localeCompare(b.name));
+  const major = changes.filter(({ key }) => IMPORTANCE.indexOf(key) < FIRST_MINOR);
   const hasLoss = changes.some(({ key }) => key === "change.lost" || key === "change.lost_total");
-  return { sentences: sentencesOf(changes), hasLoss };
+  return { major: sentencesOf(major), minor: sentencesOf(changes.slice(major.length)), hasLoss };
 }
 
 /** Returns the earlier and the later state of each thing that has both. */
@@ -129,8 +140,12 @@ function logChanges({ run, since, after }: Comparison): Change[] {
           appended > since && message !== undefined && now.findIndex((other) => other.message === message) < index,
       );
 
-      const key = log?.truncated?.byDisk ? "change.gone" : "change.truncated";
       const values = { broker: brokerName(run, partition, broker) };
+      const hasLostPower = run.film.facts.some(
+        ({ at, who, event }) => at > since && who === values.broker && event === "power_lost",
+      );
+      const byDisk = hasLostPower ? "change.not_on_disk" : "change.gone";
+      const key = log?.truncated?.byDisk ? byDisk : "change.truncated";
       return [
         ...removed.map(({ letter }): Change => ({ key, name: letter.label, values })),
         ...duplicates.map(({ letter }): Change => ({ key: "change.duplicate", name: letter.label })),

@@ -27,16 +27,22 @@ export function narrate(session: Run, since: Micros, inputs: readonly Input[]): 
   // A click takes effect at `since` itself, so the state before it is a microsecond older.
   const before = isUndo ? session.end : Math.max(0, isWait ? since : since - 1);
   const changes = changesOf(session, before, input !== undefined && "target" in input ? input.target : undefined);
-  const { summary, reasons, roots } = reasonsAt(session, session.end);
+  const { summary, reasons, details } = reasonsAt(session, session.end);
 
-  // The first change is always in the headline, and every reason is in the note. The rest is added while there is room.
-  const [first = summary ?? (isWait ? label("change.nothing") : ""), ...others] = changes.sentences;
-  const headline = [input === undefined ? "" : actionOf(input, session.end - since), first];
+  // If the line is too short for both, the result goes before the action, which the student knows.
+  const action = input === undefined ? "" : actionOf(input, session.end - since);
+  const others = [...changes.major, ...changes.minor];
+  const result = (changes.major.length === 0 && summary) || others.shift() || (isWait ? label("change.nothing") : "");
+  const hasRoom = result === "" || join([action, result]).length <= HEADLINE_CHARS;
+  const headline = hasRoom ? [action, result] : [result];
   while (others.length > 0 && join([...headline, others[0]]).length <= HEADLINE_CHARS)
     headline.push(...others.splice(0, 1));
 
+  // Every waiting message gets its reason. The rest is added while there is room.
   const note = [...reasons];
-  for (const sentence of [...roots, ...others]) if (join([...note, sentence]).length <= NOTE_CHARS) note.push(sentence);
+  const fits = (sentence: string) => note.length === 0 || join([...note, sentence]).length <= NOTE_CHARS;
+  for (const sentence of [...details, ...others]) if (fits(sentence)) note.push(sentence);
+  if (!hasRoom && fits(action)) note.unshift(action);
 
   return {
     headline: join(headline) || label("change.nothing"),

@@ -1,6 +1,7 @@
 /** Puts the causes that the simulator has found for each wait into a beginner's words. The page finds no cause itself. */
 
 import { sentMessages } from "../cluster/film/letters.ts";
+import { timersAt } from "../cluster/film/mechanism.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { hasLetters } from "../cluster/picture.ts";
 import type { FilmCause, FilmWait } from "../film/mechanism.ts";
@@ -57,7 +58,7 @@ const WAITS: Wordings = {
 const ROOTS: Wordings = {
   no_quorum: ["why.root_no_quorum"],
   quorum_election: ["why.root_election"],
-  stale_leader: ["why.root_stale_leader"],
+  stale_leader: ["why.root_stale_leader", "why.root_stale_broker"],
   old_session: ["why.root_old_session"],
   half_open: ["why.root_half_open"],
   cut: ["why.root_cut"],
@@ -71,30 +72,56 @@ const ROOTS: Wordings = {
 export interface Reasons {
   /** Who waits, in a few words for the headline. Undefined if nothing does. */
   readonly summary: string | undefined;
-  /** What each message, consumer and partition waits for. */
+  /** What each message waits for. */
   readonly reasons: readonly string[];
-  readonly roots: readonly string[];
+  /** What partitions and consumers wait for, the faults behind it all, and the timers that run. The most important first. */
+  readonly details: readonly string[];
 }
 
 export function reasonsAt(run: Run, at: Micros): Reasons {
   const waits = (run.film.waits ?? []).filter((wait) => wait.at === at);
   const ofKind = (kind: FilmWait["kind"]) => waits.filter((wait) => wait.kind === kind);
-  const statementsOf = (kind: FilmWait["kind"]) => ofKind(kind).flatMap((wait) => explain(run, wait));
+  const explainAll = (some: readonly FilmWait[]) => some.flatMap((wait) => explain(run, wait));
 
-  // A partition's wait goes without saying if a message has the same reason.
-  const statements = statementsOf("message").sort((a, b) => a.name.localeCompare(b.name));
-  const said = ofKind("message").map(reasonText);
-  const partitions = ofKind("partition").filter((wait) => !said.includes(reasonText(wait)));
-  statements.push(...partitions.flatMap((wait) => explain(run, wait)), ...statementsOf("consumer"));
+  // A partition's wait goes without saying if a message has the same reason. Consumers join the messages' sentences.
+  const messages = explainAll(ofKind("message")).sort((a, b) => a.name.localeCompare(b.name));
+  const said = new Set(messages.map(wordingOf));
+  const partitions = ofKind("partition").filter((wait) => !said.has(reasonText(wait)));
+  const quorum = ofKind("quorum").flatMap(({ causes }) => rootOf(causes, at));
+  const statements = [...messages, ...explainAll(partitions), ...explainAll(ofKind("consumer")), ...quorum];
 
-  const quorum = ofKind("quorum").flatMap(({ causes }) => wordsFor(ROOTS, causes, at) ?? []);
-  const roots = waits.flatMap(({ causes }) => wordsFor(ROOTS, causes.slice(1), at) ?? []);
-  const reasons = sentencesOf([...statements, ...quorum]);
+  // The picture shows that a process is down, so the words add it only if they have not named the process yet.
+  const named = waits.flatMap(({ causes }) => [causes.at(0)?.actor, ...(causes.at(0)?.nodes ?? [])]);
+  const roots = waits
+    .flatMap(({ causes }) => rootOf(causes.slice(1), at))
+    .filter(({ key, name }) => key !== "why.root_down" || !named.includes(name));
+  const timed = statements.flatMap(({ values }) => (values?.seconds === undefined ? [] : [values.process]));
+  const timers = timerStatements(run, at).filter(({ name }) => !timed.includes(name));
+
+  const sentences = sentencesOf([...statements, ...roots, ...timers]);
   return {
     summary: summaryOf(run, at, waits),
-    reasons,
-    roots: sentencesOf(roots).filter((root) => !reasons.includes(root)),
+    reasons: sentences.slice(0, said.size),
+    details: sentences.slice(said.size),
   };
+}
+
+function rootOf(causes: readonly FilmCause[], at: Micros): Statement[] {
+  const root = wordsFor(ROOTS, causes, at);
+  if (root === undefined) return [];
+  return [
+    root.key === "why.root_no_quorum" && root.values?.needs === 1 ? { ...root, key: "why.root_no_controller" } : root,
+  ];
+}
+
+/** Says what the next timer of each process will do, which matters also while nothing waits. */
+function timerStatements(run: Run, at: Micros): Statement[] {
+  const timers = timersAt(run.film, at);
+  return timers.flatMap(({ kind, process: name, deadline }, index): Statement[] => {
+    const isNext = deadline > at && timers.findIndex(({ process }) => process === name) === index;
+    if (!isNext || (kind !== "broker_session" && kind !== "replica_lag" && kind !== "group_session")) return [];
+    return [{ key: `why.timer_${kind}`, name, values: { seconds: Math.ceil((deadline - at) / 1e6) } }];
+  });
 }
 
 function reasonText({ causes, at }: FilmWait): string {
@@ -149,7 +176,7 @@ function summaryOf(run: Run, at: Micros, waits: readonly FilmWait[]): string | u
   const namesFor = (kind: FilmWait["kind"]) => waits.flatMap((wait) => (wait.kind === kind ? namesOf(run, wait) : []));
   const all = clusterStateAt(run, at).partitions;
   const partitions = namesFor("partition");
-  if (all.length > 1 && all.every(({ name }) => partitions.includes(name)))
+  if (all.length > 2 && all.every(({ name }) => partitions.includes(name)))
     return label("why.all_partitions", { count: all.length });
 
   const names = [namesFor("message"), partitions, namesFor("consumer")].find(({ length }) => length > 0) ?? [];
