@@ -80,18 +80,17 @@ function CardBox({ view, card, lines }: { view: View; card: Card; lines: readonl
           {shelves === undefined && /-\d+$/.test(name) ? shortenNumbered(name, MAX_NAME) : name}
         </b>{" "}
         <small>{tag}</small>
-        {status === "running" && timer !== undefined && (
-          <small>
-            {" "}
-            <Timer view={view} timer={timer} />
-          </small>
-        )}
       </span>
       {lines.map(({ kind, text }, line) => (
         <span key={line} class={`cv-${kind}`} style={kind === "alarm" ? alarmStyle(text) : ""}>
           {breakable(text)} {line === 0 && status !== "running" && <Timer view={view} timer={timer} />}
         </span>
       ))}
+      {status === "running" && timer !== undefined && (
+        <small>
+          <Timer view={view} timer={timer} />
+        </small>
+      )}
     </>
   );
   if (status === undefined)

@@ -16,6 +16,7 @@ import { portOf } from "./wires.tsx";
 const NARROW_BOX = 4.2;
 const WIDE_BOX = 7;
 const RULE = 10;
+const TITLE_AND_RULE = 19;
 
 const ROLES = {
   active: "picture.controller.active",
@@ -84,7 +85,7 @@ function Quorum({
   const spare = width - controllers.length * (isWide ? WIDE_BOX : NARROW_BOX);
   return (
     <>
-      <div class="cv-quorum">
+      <div class={classes("cv-quorum", spare >= TITLE_AND_RULE && !view.plan.density && "cv-one-line")}>
         <small class="strong">{label("picture.controllers")}</small>
         <small class={classes("cv-rule", hasActive && count >= values.needs ? "edge" : "bad")} title={rule}>
           {fitting(spare / SMALL / RULE_DENSITY, ...texts) || texts.at(-1)}

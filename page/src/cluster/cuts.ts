@@ -36,7 +36,13 @@ export function cutOff(cuts: readonly Cut[]): Set<string> {
 }
 
 export function describeCut({ kind, oneWay, from, to }: Cut, nodes: readonly NodeState[]): string {
+  const ends = [...from, ...to];
+  const isBetweenAllNodes =
+    ends.length === nodes.length && nodes.every(({ name, cluster }) => cluster === undefined && ends.includes(name));
   const side = (names: readonly string[]) => {
+    const isRest = names.length > 2 && names.length > Math.min(from.length, to.length) && isBetweenAllNodes;
+    if (isRest) return label("picture.caption.other_nodes");
+
     const clusters = [...new Set(nodes.flatMap(({ cluster }) => cluster ?? []))];
     const members = (cluster: string) => nodes.filter((node) => node.cluster === cluster).map(({ name }) => name);
     const whole = clusters.filter((cluster) => members(cluster).every((name) => names.includes(name)));

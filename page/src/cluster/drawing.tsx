@@ -7,11 +7,12 @@ import { cardsOf } from "./card-contents.ts";
 import { Cards } from "./cards.tsx";
 import { ClusterBlock, type Focus } from "./cluster-block.tsx";
 import { cutsOf, describeCut } from "./cuts.ts";
+import { SMALL } from "./offset-scale.ts";
 import type { Parts } from "./parts.ts";
 import { brokerRows, type Shape } from "./plan.ts";
 import type { ClusterState } from "./state.ts";
-import { classes, countLabel } from "./text.ts";
-import { decisiveTimers, TimerSentence } from "./timer.tsx";
+import { classes, countLabel, fitting } from "./text.ts";
+import { decisiveTimers, timerSentence } from "./timer.tsx";
 import type { View } from "./view.ts";
 
 export function shapeOf(state: ClusterState, parts: Parts, focus?: string): Shape {
@@ -39,6 +40,8 @@ export function Drawing({ view, shape, focus, children }: Props) {
     plan.corner > 0 && "cv-corner",
     plan.compact && "cv-compact",
     plan.stacked && "cv-stacked",
+    plan.density && "cv-low",
+    plan.density === "lowest" && "cv-lowest",
     plan.isSole && "cv-sole",
     plan.sizes.bus > 0 && parts.has("controller") && "cv-bus",
     parts.has("disk") && "cv-disks",
@@ -59,8 +62,10 @@ export function Drawing({ view, shape, focus, children }: Props) {
 }
 
 function styleOf({ plan }: View, { blocks }: Shape): string {
-  const { font, sizes, corner, stretch, margin, right = 0, blocksPerRow, cardScale = 1 } = plan;
-  const lengths = Object.entries({ corner, stretch, margin, right }).map(([name, size]) => `--${name}:${size}em`);
+  const { font, sizes, corner, stretch, margin, right = 0, caption = 0, blocksPerRow, cardScale = 1 } = plan;
+  const lengths = Object.entries({ corner, stretch, margin, right, caption }).map(
+    ([name, size]) => `--${name}:${size}em`,
+  );
   const shared = Object.entries(sizes).map(([name, size]) => `--cv-${name}:${size}em`);
   const counts = `--per-row:${blocksPerRow};--rows:${Math.max(0, ...blocks.map(brokerRows))}`;
   return [`font-size:${font}rem;--card-scale:${cardScale}`, counts, ...lengths, ...shared].join(";");
@@ -74,14 +79,14 @@ function Caption({ view, omitted }: { view: View; omitted: string }) {
   );
   const faults = [...cutsOf(links).map((cut) => describeCut(cut, nodes)), ...holds].join(" · ");
   const [timer] = decisiveTimers(view);
+  const sentence = timer === undefined ? "" : `◷ ${timerSentence(view, timer)}`;
+  const { scrolls, blockWidth, caption = blockWidth, density } = view.plan;
+  const hasRoom =
+    scrolls || faults === "" || fitting(caption / SMALL, density === "lowest" ? faults : faults + sentence) !== "";
   return (
     <p class="cv-footer" title={faults}>
       {faults !== "" && <span class="bad">{faults}</span>}{" "}
-      {timer !== undefined && (
-        <span class="soft">
-          ◷ <TimerSentence view={view} timer={timer} />
-        </span>
-      )}{" "}
+      {sentence !== "" && <span class={hasRoom ? "soft" : "visually-hidden"}>{sentence}</span>}{" "}
       <small class="soft">{omitted}</small>
     </p>
   );

@@ -28,7 +28,8 @@ interface Props {
 
 export function Heading({ view: { state, plan, parts }, column, width, ...choice }: Props) {
   const { partition } = column;
-  const nameWidth = plan.stacked ? width / RULE_DENSITY : width - RULE_WIDTH;
+  const nameWidth =
+    plan.isSole && plan.density ? plan.sizes.name : plan.stacked ? width / RULE_DENSITY : width - RULE_WIDTH;
   const fullName = localName(partition.name, partition.cluster);
   // On a phone, a heading above letters has a line to spare.
   const wraps = state.hasLetters && !plan.beside;
@@ -41,6 +42,8 @@ export function Heading({ view: { state, plan, parts }, column, width, ...choice
   const texts = ruleTexts(partition, parts);
   const rule = plan.isSole || wraps ? texts[0] : fitting(room / SMALL / RULE_DENSITY, ...texts) || texts.at(-1);
   const isBad = partition.leader === null || isBelowMinIsr(partition);
+  // In a low box, the ruler shares its line with the rule.
+  const ruleAt = plan.density === undefined ? Infinity : width - (rule?.length ?? 0) * CHAR_WIDTH * RULE_DENSITY;
   const hasRuler = partition.room !== undefined && parts.has("offsets") && (plan.isSole || rule === undefined);
   const { epoch } = partition;
 
@@ -61,7 +64,7 @@ export function Heading({ view: { state, plan, parts }, column, width, ...choice
           </div>
         </div>
       )}
-      {hasRuler && <Ruler column={column} isNamed={plan.isSole} />}
+      {hasRuler && <Ruler column={column} isNamed={plan.isSole} width={Math.min(width, ruleAt)} />}
     </div>
   );
 }

@@ -20,7 +20,7 @@ const MARGIN = 0.25;
 /** The room that the title of the deleted letters needs, beyond that of one letter. */
 const DELETED_TITLE = 1.6;
 
-/** Even an empty log has room for this many letters, so that the first ones change no size. */
+/** Even an empty log has room for this many letters, so that the first ones change no size. Words need it all. */
 const MIN_CELLS = 3;
 const MIN_RULER = 5;
 const MAX_KEY_LENGTH = 6;
@@ -41,7 +41,10 @@ export function needsOf({ room = NO_ROOM }: PartitionState, parts: Parts, isSole
   return {
     lead,
     fixed: lead + MARGIN + (isSole && room.dropped > 0 ? DELETED_TITLE : 0),
-    slots: Math.max(isSole ? MIN_RULER : MIN_CELLS, room.cells + room.dropped),
+    slots: Math.max(
+      room.labelLength > MAX_LETTER_LENGTH ? 1 : isSole ? MIN_RULER : MIN_CELLS,
+      room.cells + room.dropped,
+    ),
     roomy: Math.max(CELL, length * CHAR_WIDTH + CELL_PADDING),
     tight: length === 1 ? TIGHT_CELL : TIGHT_LENGTH * CHAR_WIDTH + CELL_PADDING - MARGIN,
   };
@@ -74,17 +77,17 @@ function slotsOf({ partition, scale }: Column): number[] {
 
 const slotStyle = (scale: OffsetScale) => ({ "--cell": `${pitchOf(scale).toFixed(3)}em`, left: `${scale.x(0)}em` });
 
-export function Ruler({ column, isNamed }: { column: Column; isNamed: boolean }) {
+export function Ruler({ column, isNamed, width }: { column: Column; width: number; isNamed: boolean }) {
   const { scale } = column;
-  const slots = slotsOf(column);
-  const rest = scale.width - scale.x(scale.firstCell + slots.length);
+  const slots = slotsOf(column).filter((offset) => scale.x(offset + 1) <= width);
+  const rest = width - scale.x(scale.firstCell + slots.length);
   return (
     <div class="cv-ruler" style={slotStyle(scale)} aria-hidden="true">
       {scale.firstCell > 0 && <span class="cv-earlier">…</span>}
       {slots.map((offset) => (
         <span key={offset}>{offset}</span>
       ))}
-      {isNamed && fitting(rest + 1, label("picture.log.offset"))}
+      {isNamed && fitting(rest, label("picture.log.offset"))}
     </div>
   );
 }

@@ -2,7 +2,8 @@
  * The plan of a drawing with letters: producers on the left, one cluster in the middle, and consumers on the right.
  *
  * A narrow box first makes the letters narrower, then the font smaller, and only then are letters or partitions left
- * out. Cards that are too tall get a smaller font of their own, so that they do not shrink the cluster.
+ * out. A low box makes the rows lower. Cards that are too tall get a smaller font of their own,
+ * so that they do not shrink the cluster.
  */
 
 import type { Card } from "./card-contents.ts";
@@ -23,7 +24,10 @@ const DISK_NOTE = 1.2;
 const RULE_WIDTH = 10.5;
 const CARD = { head: 2.7, line: 1.15, shelfTitle: 1.5, shelfRow: 2, padding: 1.1, chip: 2, chipPadding: 0.8, again: 3 };
 
-function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts): Sizes {
+/** The widths of what shares the last line of the lowest arrangement. */
+const LAST_LINE = { caption: 20, rule: 12, controller: 8 };
+
+function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts, density: Plan["density"]): Sizes {
   const hasController = parts.has("controller");
   const sizes: Sizes = {
     ...SIZES,
@@ -35,11 +39,19 @@ function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts): Sizes {
     gap: 0.5,
     log: 7,
     broker: 3.4 + (parts.has("disk") ? DISK_NOTE : 0),
-    controllers: hasController ? 2.2 : 0,
+    controllers: !hasController ? 0 : parts.has("controllers") ? 2.5 : 2.1,
     heading: 2.5,
     axis: parts.has("high_watermark") ? 1.3 : 0.2,
     reader: 1.4,
   };
+  if (density !== undefined) {
+    const low = {
+      ...sizes,
+      broker: sizes.broker - 0.65,
+      heading: isSole && !parts.has("epochs") ? 1.4 : sizes.heading,
+    };
+    return density === "low" ? low : { ...low, controllers: 2.2, footer: 0 };
+  }
   if (!isPhone) return sizes;
   const narrow = { ...sizes, gutter: 1.2, rack: 1.7, gap: 0.3, log: 6.3, broker: sizes.broker + 0.7 };
   return isSole ? { ...narrow, name: 7.2 } : { ...narrow, name: 5.5, bus: 0, heading: 3.7 };
@@ -47,11 +59,21 @@ function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts): Sizes {
 
 /** Returns one plan in which all the shapes fit. */
 export function letterPlanOf(shapes: readonly Shape[], box: Box, parts: Parts): Plan {
+  const usual = arrange(shapes, box, parts, undefined);
+  if (usual.scrolls || usual.font >= SCREEN_FONTS.comfortable) return usual;
+
+  const densities: Plan["density"][] = parts.has("controller") ? ["low", "lowest"] : ["low"];
+  return densities
+    .map((density) => arrange(shapes, box, parts, density))
+    .reduce((best, plan) => (plan.font > best.font ? plan : best), usual);
+}
+
+function arrange(shapes: readonly Shape[], box: Box, parts: Parts, density: Plan["density"]): Plan {
   const blocks = shapes.flatMap(({ blocks }) => blocks);
   const count = Math.max(1, ...blocks.map(({ partitions }) => partitions.length));
   const isSole = count === 1;
   const isPhone = !Number.isFinite(box.height);
-  const sizes = sizesOf(isSole, isPhone, parts);
+  const sizes = sizesOf(isSole, isPhone, parts, density);
 
   const sideOf = (isReader: boolean) => shapes.map(({ cards }) => cards.filter((card) => !!card.isReader === isReader));
   const hasReaders = sideOf(true).flat().length > 0;
@@ -72,7 +94,11 @@ export function letterPlanOf(shapes: readonly Shape[], box: Box, parts: Parts): 
   const marks = Math.max(0, ...blocks.map(({ readers }) => readers.length));
   const needed =
     sizes.heading + rows * sizes.broker + sizes.axis + marks * sizes.reader + sizes.controllers + sizes.footer;
-  const font = Math.min(fonts.largest, byWidth, box.height / needed);
+  const voters = Math.max(1, ...blocks.map(({ controllers }) => controllers.length));
+  const quorum = parts.has("controllers") ? LAST_LINE.rule + voters * LAST_LINE.controller : LAST_LINE.controller;
+  const byLastLine = density === "lowest" ? box.width / (outside + LAST_LINE.caption + quorum) : Infinity;
+  const largest = density === undefined ? fonts.largest : fonts.comfortable;
+  const font = Math.min(largest, byWidth, byLastLine, box.height / needed);
 
   const height = box.height / font;
   const tallest = Math.max(1, ...[...sideOf(false), ...sideOf(true)].map((cards) => heightOfCards(cards, sizes)));
@@ -81,6 +107,8 @@ export function letterPlanOf(shapes: readonly Shape[], box: Box, parts: Parts): 
     sizes,
     isSole,
     right,
+    density,
+    caption: box.width / font - outside - (density === "lowest" ? quorum : 0),
     logs: count,
     scrolls: isPhone,
     beside: !isPhone,

@@ -79,6 +79,10 @@ export interface Plan {
   readonly logs?: number;
   readonly right?: number;
   readonly cardScale?: number;
+  /** With letters in a low box, the rows are `low`. If they are `lowest`, the caption is beside the controllers too. */
+  readonly density?: "low" | "lowest";
+  /** With letters: the width of the caption. */
+  readonly caption?: number;
   /** True if the cards of clients are beside the clusters, false if above. */
   readonly beside: boolean;
   /** The height of the cards if they take the place of a first cluster, which evens an odd number. Otherwise 0. */

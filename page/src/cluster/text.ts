@@ -31,7 +31,7 @@ export function abbreviate(name: string, limit: number): string {
   if (name.length <= limit) return shorten(name, limit);
   const number = /\d{1,3}$/.exec(name.slice(-3))?.[0] ?? "";
   const stem = name.slice(0, name.length - number.length);
-  const room = Math.max(1, limit - number.length);
+  const room = number !== "" && limit - number.length <= 3 ? 1 : Math.max(1, limit - number.length);
   return (room > 3 ? shorten(stem, room) : [...shorten(stem, room + 1)].slice(0, room).join("")) + number;
 }
 

@@ -16,10 +16,13 @@ const SENTENCES: Readonly<Record<TimerKind, LabelKey>> = {
   delivery: "picture.timer.delivery",
 };
 
-/** Returns the timers that decide what happens next. A client's own timeout does so only if it comes before all others. */
+const isClientTimeout = ({ kind }: TimerState) => kind === "request" || kind === "delivery";
+
+/** Returns the timers that decide what happens next. A client's own timeout does so only while no other runs. */
 export function decisiveTimers({ state: { timers = [] }, parts }: View): TimerState[] {
   if (!parts.has("timers")) return [];
-  return timers.filter(({ kind }, index) => index === 0 || (kind !== "request" && kind !== "delivery"));
+  const ofCluster = timers.filter((timer) => !isClientTimeout(timer));
+  return ofCluster.length > 0 ? ofCluster : [...timers];
 }
 
 export function timerOf(view: View, name: string): TimerState | undefined {
@@ -31,17 +34,21 @@ function timeLeft({ state }: View, { started, deadline }: TimerState) {
   return { seconds: Math.ceil(left / 1e6), share: Math.min(1, left / Math.max(1, deadline - started)) };
 }
 
-export function TimerSentence({ view, timer }: { view: View; timer: TimerState }) {
-  return <>{label(SENTENCES[timer.kind], { name: timer.process, seconds: timeLeft(view, timer).seconds })}</>;
+export function timerSentence(view: View, timer: TimerState): string {
+  return label(SENTENCES[timer.kind], { name: timer.process, seconds: timeLeft(view, timer).seconds });
 }
 
 export function Timer({ view, timer }: { view: View; timer: TimerState | undefined }) {
   if (timer === undefined) return null;
   const { seconds, share } = timeLeft(view, timer);
   return (
-    <span class="cv-timer" data-timer={timer.kind} title={timer.setting}>
+    <span class="cv-timer" data-timer={timer.kind} title={`${timerSentence(view, timer)} (${timer.setting})`}>
       <i style={{ "--left": share.toFixed(2) }} />
-      <span>{label("picture.timer.seconds", { seconds })}</span>
+      <span>
+        {label(isClientTimeout(timer) && view.state.hasLetters ? "picture.timer.timeout" : "picture.timer.seconds", {
+          seconds,
+        })}
+      </span>
     </span>
   );
 }
