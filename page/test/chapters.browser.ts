@@ -30,8 +30,10 @@ import {
 } from "./student.ts";
 
 const browser = await launch();
-// With a second file, there is a list of chapters whatever CHAPTER selects.
-const server = await startCourse(...LESSON_FILES, "../scenarios/challenges/challenge-3-duplicate.json");
+// `learn` rehearses a file before it serves it, so the whole course is the built-in one. With the challenge, there is
+// a list of chapters whatever CHAPTER selects.
+const files = process.env.CHAPTER ? [...LESSON_FILES, "../scenarios/challenges/challenge-3-duplicate.json"] : [];
+const server = await startCourse(...files);
 after(() => Promise.all([browser.close(), server.stop()]));
 const { page, problems } = await visit(browser, server.url);
 

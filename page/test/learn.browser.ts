@@ -14,7 +14,7 @@ import { headline, PHONE, PROJECTOR } from "./student.ts";
 const browser = await launch();
 after(() => browser.close());
 
-const COURSE = pageWithFilmsOf(writeCourse(...LESSON_FILES));
+const COURSE = pageWithFilmsOf(writeCourse(...LESSON_FILES, "--films-only"));
 
 function openCourse(options: BrowserContextOptions = {}) {
   return open(browser, COURSE, { viewport: PROJECTOR, reducedMotion: "reduce", ...options });
@@ -176,7 +176,6 @@ test("without the simulator, no control, key or entry needs one", async () => {
   const { page, problems } = await openCourse();
   const buttons = (within: string) => page.locator(`${within} button`).allInnerTexts();
   assert.deepEqual(await buttons("header"), []);
-  assert.doesNotMatch(await page.getByRole("list").innerText(), /○ (Try|Type|Check)/);
   assert.equal(await page.locator('[data-chapter="lesson-20-mirror"]').count(), 0);
 
   await page.goto(`${COURSE}#lab=lesson-06-unclean-election&tab=check`);

@@ -60,7 +60,7 @@ export function Contents() {
 function Entry({ chapter, isDue }: { chapter: Chapter; isDue: boolean }) {
   const tabs = tabsOf(chapter);
   const finished = tabs.filter((tab) => workOf(chapter).finished.includes(tab));
-  const progress = finished.length === 0 ? undefined : label("course.finished", { tabs: finished.map(tabName) });
+
 
   return (
     <li>
@@ -68,19 +68,18 @@ function Entry({ chapter, isDue }: { chapter: Chapter; isDue: boolean }) {
         type="button"
         class={isDue ? "main" : ""}
         data-chapter={chapter.name}
-        title={chapter.about}
         onClick={() => openChapter(chapter)}
       >
         <span class="number">{numberOf(chapter)}</span>
         <strong lang={chapter.language ?? "en"}>{chapter.title}</strong>
-        <span class="progress">
+{finished.length === 0 ? <span class="about">{chapter.about}</span> : <span class="progress">
           {tabs.map((tab) => (
             <span key={tab} data-finished={finished.includes(tab)}>
               <Sign text={`${finished.includes(tab) ? "✓" : "○"} ${tabName(tab)}`} />
             </span>
           ))}
-          <span class="visually-hidden">{progress}</span>
-        </span>
+          <span class="visually-hidden">{label("course.finished", { tabs: finished.map(tabName) })}</span>
+        </span>}
       </button>
     </li>
   );

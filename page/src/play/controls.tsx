@@ -179,7 +179,7 @@ function clusterControls(
       session.perform(inputs);
     };
     return {
-      isUpFront: rules.upFront("elect") && (isTask || inputs.length > 0),
+      isUpFront: rules.upFront("elect") && inputs.length > 0,
       element: (
         <Control key={name} name={name} text={label(`try.${name}`)} isDisabled={inputs.length === 0} onClick={elect} />
       ),

@@ -95,6 +95,7 @@ export class Session {
     screen: Screen,
   ) {
     this.state = signal(this.own(readFilmText(screen.film)));
+    this.prompt.value = screen.prompt;
     this.shellPace = screen.pace;
   }
 
