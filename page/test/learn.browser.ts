@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import type { BrowserContextOptions, Page } from "playwright-core";
-import { launch, open, pageOfRun, pageWithFilmsOf, scenarioFile, seriousViolations } from "./browser.ts";
 import { fieldsOf } from "../src/play/starts.ts";
 import { readScenario, stepsIn } from "../src/scenario/scenario.ts";
+import { launch, open, pageOfRun, pageWithFilmsOf, scenarioFile, seriousViolations } from "./browser.ts";
 import { flawsOfLayout } from "./lesson-layout.ts";
 import { LESSON_FILES, writeCourse } from "./lesson-runs.ts";
 import { headline, PHONE, PROJECTOR } from "./student.ts";
@@ -120,7 +120,9 @@ test("a message flies between two stops, and the first press skips to the end", 
   await page.clock.runFor(800);
   assert.deepEqual([await page.locator(".flights .label").allInnerTexts(), await logOf(page, "broker-1")], [["A"], []]);
   const [shop, flight, log] = await Promise.all(
-    ['[data-place="shop"]', ".flight", '[data-place="orders-0 broker-1 0"]'].map((selector) => page.locator(selector).first().boundingBox()),
+    ['[data-place="shop"]', ".flight", '[data-place="orders-0 broker-1 0"]'].map((selector) =>
+      page.locator(selector).first().boundingBox(),
+    ),
   );
   assert.ok(shop && flight && log && shop.x < flight.x && flight.x < log.x, JSON.stringify([shop, flight, log]));
 

@@ -79,9 +79,7 @@ test("clicks build and break a cluster, are undone, and travel in a link", async
   assert.equal(await isr(page), "1 2 3");
   // Only the clock lets the controller notice it.
   await enter(page, "pace 100x");
-  await cluster(page)
-    .getByTitle("ISR [2,3]")
-    .waitFor();
+  await cluster(page).getByTitle("ISR [2,3]").waitFor();
   await press(page, "Stop the clock");
   const sent = await digest(page);
   assert.deepEqual(await seriousViolations(page), []);

@@ -171,10 +171,12 @@ impl Input {
         }
 
         Ok(match self {
-            Input::Lines { text } if text.trim_end().contains('\n') => shell.paste(text),
+            Input::Lines { text } if text.trim_end().contains('\n') => {
+                shell.run_as_block(|shell| shell.paste(text))
+            }
             Input::Lines { text } => {
                 let line = text.trim_end_matches(['\r', '\n']);
-                echoed(&prompt, line, shell.line(line))
+                echoed(&prompt, line, shell.run_as_block(|shell| shell.line(line)))
             }
             Input::Interrupt => echoed(&prompt, "^C", shell.interrupt()),
             Input::EndOfFile => echoed(&prompt, "^D", shell.end_of_input()),

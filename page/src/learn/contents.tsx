@@ -61,7 +61,6 @@ function Entry({ chapter, isDue }: { chapter: Chapter; isDue: boolean }) {
   const tabs = tabsOf(chapter);
   const finished = tabs.filter((tab) => workOf(chapter).finished.includes(tab));
 
-
   return (
     <li>
       <button
@@ -72,14 +71,18 @@ function Entry({ chapter, isDue }: { chapter: Chapter; isDue: boolean }) {
       >
         <span class="number">{numberOf(chapter)}</span>
         <strong lang={chapter.language ?? "en"}>{chapter.title}</strong>
-{finished.length === 0 ? <span class="about">{chapter.about}</span> : <span class="progress">
-          {tabs.map((tab) => (
-            <span key={tab} data-finished={finished.includes(tab)}>
-              <Sign text={`${finished.includes(tab) ? "✓" : "○"} ${tabName(tab)}`} />
-            </span>
-          ))}
-          <span class="visually-hidden">{label("course.finished", { tabs: finished.map(tabName) })}</span>
-        </span>}
+        {finished.length === 0 ? (
+          <span class="about">{chapter.about}</span>
+        ) : (
+          <span class="progress">
+            {tabs.map((tab) => (
+              <span key={tab} data-finished={finished.includes(tab)}>
+                <Sign text={`${finished.includes(tab) ? "✓" : "○"} ${tabName(tab)}`} />
+              </span>
+            ))}
+            <span class="visually-hidden">{label("course.finished", { tabs: finished.map(tabName) })}</span>
+          </span>
+        )}
       </button>
     </li>
   );

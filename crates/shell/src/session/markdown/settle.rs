@@ -8,6 +8,7 @@ use world::ProcState;
 
 use super::{Sheet, Shell};
 use crate::cluster::lab::Lab;
+use crate::session::Reply;
 
 /// The time between two looks at the cluster, in nanoseconds.
 const POLL_INTERVAL: u64 = 500_000_000;
@@ -17,26 +18,48 @@ const MAX_POLLS: u64 = 60;
 impl Sheet {
     /// Lets time pass if a node has started since the last call, until the cluster has taken it in.
     pub(super) fn settle_cluster(&mut self, shell: &mut Shell) {
-        let starts = shell.host.lab.as_ref().map_or(0, Lab::node_start_count);
+        let starts = node_starts(shell);
         let earlier_starts = std::mem::replace(&mut self.node_starts, starts);
         if starts <= earlier_starts || !is_settling(shell) {
             return;
         }
 
         shell.snapshot_before("the wait for the cluster");
-        let mut polls = 0;
-        while polls < MAX_POLLS && is_settling(shell) {
-            shell.host.advance(POLL_INTERVAL);
-            shell.reap_jobs();
-            polls += 1;
-        }
-
-        let seconds = (polls * POLL_INTERVAL) as f64 / 1e9;
-        let outcome = if is_settling(shell) { "but it has not settled" } else { "until it had settled" };
-        shell
-            .host
-            .note(&format!("line {}: waited {seconds} s for the cluster, {outcome}", self.command_line));
+        let note = wait_until_settled(shell);
+        shell.host.note(&format!("line {}: {note}", self.command_line));
     }
+}
+
+impl Shell {
+    /// Takes what `enter` types or pastes as one block of a sheet. `back` undoes the wait together with the last command.
+    pub fn run_as_block(&mut self, enter: impl FnOnce(&mut Shell) -> Reply) -> Reply {
+        let earlier_starts = node_starts(self);
+        let mut reply = enter(self);
+        if node_starts(self) > earlier_starts && is_settling(self) {
+            let note = wait_until_settled(self);
+            self.host.note(&note);
+            reply.text.push_str(&self.reply().text);
+        }
+        reply
+    }
+}
+
+fn node_starts(shell: &Shell) -> usize {
+    shell.host.lab.as_ref().map_or(0, Lab::node_start_count)
+}
+
+/// Returns a note that says how long it took.
+fn wait_until_settled(shell: &mut Shell) -> String {
+    let mut polls = 0;
+    while polls < MAX_POLLS && is_settling(shell) {
+        shell.host.advance(POLL_INTERVAL);
+        shell.reap_jobs();
+        polls += 1;
+    }
+
+    let seconds = (polls * POLL_INTERVAL) as f64 / 1e9;
+    let outcome = if is_settling(shell) { "but it has not settled" } else { "until it had settled" };
+    format!("waited {seconds} s for the cluster, {outcome}")
 }
 
 fn is_settling(shell: &Shell) -> bool {
