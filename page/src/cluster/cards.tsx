@@ -102,7 +102,8 @@ function CardBox({ view, card, lines }: { view: View; card: Card; lines: readonl
 
   const isCutOff = view.cutOff.has(name);
   return (
-    <div
+    <section
+      aria-label={shelves && label(card.isReader ? "picture.consumer.named" : "picture.producer.named", { name })}
       class={classes("cv-box cv-client", `cv-${status}`, isCutOff && "cv-cut-off")}
       data-client={name}
       data-status={status}
@@ -119,6 +120,6 @@ function CardBox({ view, card, lines }: { view: View; card: Card; lines: readonl
       {shelves?.map((shelf) => (
         <Shelf key={shelf.kind} {...shelf} />
       ))}
-    </div>
+    </section>
   );
 }
