@@ -21,7 +21,7 @@ pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<(), String> {
         .map_err(|error| format!("error: {path}: the set-up of \"type\" fails with seed {seed}: {error}"))?;
 
     for Prompt { line, typed, prints } in &tab.prompts {
-        let output = shell.line(typed.trim_end()).text;
+        let output = shell.run_as_block(|shell| shell.line(typed.trim_end())).text;
         let found = prints.iter().try_fold(0, |from, pattern| pattern.find(&output, from).ok_or(pattern));
         // A command that fails silently, as grep does without a match, may be the point of its prompt.
         let has_failed = shell.status() != 0 && !output.trim().is_empty();
