@@ -168,7 +168,9 @@ test("a quorum says how many voters it lacks", { skip }, async () => {
 test("a group has a session for its dead member, and a partition for its offsets", { skip }, async () => {
   const cluster = { ...SCENARIO.cluster, config: { "offsets.topic.replication.factor": 1 } };
   const player = new Player({ cluster, clients: { shop: SHOP, billing: BILLING } });
-  await player.click(wait(10), on("kill", "billing"));
+  await player.click(wait(20));
+  assert.equal((await player.attempt(NEXT)).unchanged, true, "a repeated commit is no change");
+  await player.click(on("kill", "billing"));
   assert.deepEqual(player.timers(), ["group_session billing"]);
 
   const coordinator = player.film.offsets_partitions?.at(-1)?.leader;

@@ -185,16 +185,15 @@ impl Input {
                 shell.pass(0)
             }
             Input::Pass { ms } => shell.pass(u64::from(*ms) * 1_000_000),
-            Input::Wait { ms } => command(shell, &format!("wait {}", duration(u64::from(*ms)))),
-            Input::NextChange { disk } => match shell.millis_to_next_change(*disk) {
-                Ok(Some(ms)) => command(shell, &format!("wait {}", duration(ms))),
-                Ok(None) => {
-                    return Err(NoEffect::Unchanged(format!("{prompt}# nothing changes in five minutes\n")));
-                }
-                Err(error) => return Err(NoEffect::Refused(format!("error: {error}\n"))),
-            },
+            Input::Wait { ms } => command(shell, &format!("wait {}", duration(*ms))),
+            Input::NextChange { disk } => {
+                let unchanged =
+                    || NoEffect::Unchanged(format!("{prompt}# nothing changes in five minutes\n"));
+                let (line, reply) = shell.wait_for_change(*disk).ok_or_else(unchanged)?;
+                echoed(&prompt, &line, reply)
+            }
             Input::Back { ms: None } => command(shell, "back"),
-            Input::Back { ms: Some(ms) } => command(shell, &format!("back {}", duration(u64::from(*ms)))),
+            Input::Back { ms: Some(ms) } => command(shell, &format!("back {}", duration(*ms))),
             form => {
                 let servers = format!("--bootstrap-server {}", shell.bootstrap_servers());
                 run_tool(shell, &form.tool_line(&servers).expect("every other input is a form"))
@@ -287,7 +286,7 @@ fn run_tool(shell: &mut Shell, line: &str) -> Reply {
     reply
 }
 
-fn duration(ms: u64) -> String {
+fn duration(ms: u32) -> String {
     if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
 }
 

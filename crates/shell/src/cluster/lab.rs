@@ -25,6 +25,9 @@ use super::step::{CommandStep, SessionStep};
 /// Interval at which watched processes are checked, in nanoseconds.
 const POLL_INTERVAL: u64 = 10_000_000;
 
+/// Interval at which a watched picture is checked, in nanoseconds.
+const PICTURE_INTERVAL: u64 = 250_000_000;
+
 /// Configuration from which a cluster is started.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Setup {
@@ -79,6 +82,8 @@ pub struct Watch {
     pub ends: Vec<ProcId>,
     /// Stop when one of these processes prints.
     pub prints: Vec<ProcId>,
+    /// Stop when the picture has changed. The value is true if a flush counts as a change.
+    pub picture: Option<bool>,
 }
 
 /// A simulated cluster that is driven step by step.
@@ -262,7 +267,10 @@ impl Lab {
         let (passed, ended) =
             self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
                 let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
-                let slice = if is_idle { span } else { POLL_INTERVAL };
+                let idle_slice = if watch.picture.is_some() { PICTURE_INTERVAL } else { span };
+                let slice = if is_idle { idle_slice } else { POLL_INTERVAL };
+                let picture = watch.picture.map(|flushes| runner.picture_version(flushes));
+
                 let mut passed = 0;
                 while passed < span {
                     let next = slice.min(span - passed);
@@ -270,6 +278,9 @@ impl Lab {
                         return (passed, Err(stop));
                     }
                     passed += next;
+                    if watch.picture.map(|flushes| runner.picture_version(flushes)) != picture {
+                        break;
+                    }
                     let has_ended = |proc: &ProcId| is_down(stage.world().state(*proc));
                     let has_printed = |proc: &ProcId| runner.observer.consoles.contains_key(proc);
                     if watch.ends.iter().any(has_ended) || watch.prints.iter().any(has_printed) {

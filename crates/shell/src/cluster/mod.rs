@@ -10,7 +10,6 @@ pub mod expectations;
 pub mod lab;
 pub mod names;
 mod network;
-mod next_change;
 mod nodes;
 pub mod project;
 pub mod rate;

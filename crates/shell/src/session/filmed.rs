@@ -90,11 +90,6 @@ impl Shell {
         self.host.exited = false;
     }
 
-    /// Returns the milliseconds until the picture has changed and settled, or `None` if it stays as it is for five minutes.
-    pub fn millis_to_next_change(&mut self, counts_flushes: bool) -> Result<Option<u64>, String> {
-        self.host.lab()?.millis_to_next_change(counts_flushes)
-    }
-
     /// Performs an act and lets `span` nanoseconds pass, as one command that `back` undoes. An act that would change nothing
     /// is refused.
     pub fn act(&mut self, act: &Act, target: &str, span: u64) -> Result<Reply, String> {

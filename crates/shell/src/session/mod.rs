@@ -6,6 +6,7 @@ mod filmed;
 mod history;
 mod input;
 mod markdown;
+mod next_change;
 mod scheduler;
 mod sheet;
 mod terminals;

@@ -203,9 +203,13 @@ impl Host {
 
     /// Advances time until a task on this host may be runnable, by at most `max` nanoseconds.
     fn advance_to_next_wakeup(&mut self, max: u64) -> Result<(), String> {
+        self.advance_watching(max, Watch::default())
+    }
+
+    /// Like [`Host::advance_to_next_wakeup`], but also stops at the conditions of `watch`.
+    pub(super) fn advance_watching(&mut self, max: u64, mut watch: Watch) -> Result<(), String> {
         let now = self.now();
         let mut until = now + max;
-        let mut watch = Watch::default();
         for task in self.tasks.values() {
             match (&task.state, &task.body) {
                 (State::Sleeping(at), _) => until = until.min(*at),

@@ -45,6 +45,8 @@ pub struct FilmBuilder {
     pub(super) messages: Messages,
     /// The number of batches that were acknowledged or have failed.
     pub(super) completed_batches: usize,
+    /// The number of commits that have moved an offset. An idle consumer repeats its last commit.
+    pub(super) changed_commits: usize,
     /// The cluster of the current event.
     pub(super) selected: ClusterId,
     pub(super) partition_indexes: SortedMap<(ClusterId, TopicPartition), u32>,

@@ -11,7 +11,9 @@ use crate::film::FilmBuilder;
 
 impl FilmBuilder {
     pub(in crate::film) fn record_commit(&mut self, at: i64, group: i64, partition: u32, offset: i64) {
-        self.film.details.committed.insert((group, partition), offset);
+        if self.film.details.committed.insert((group, partition), offset) != Some(offset) {
+            self.changed_commits += 1;
+        }
         self.film.commits.push([at, group, partition.into(), offset]);
     }
 

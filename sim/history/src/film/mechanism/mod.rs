@@ -124,7 +124,7 @@ impl FilmBuilder {
     pub fn change_count(&self, counts_flushes: bool) -> usize {
         let film = &self.film;
         let logs = film.appends.len() + film.ends.len() + film.starts.len() + film.watermarks.len();
-        let clients = self.completed_batches + film.reads.len() + film.commits.len();
+        let clients = self.completed_batches + film.reads.len() + self.changed_commits;
         let cluster = film.mechanism.visible_facts + film.mechanism.offsets_partitions.len();
         let flushes = if counts_flushes { film.mechanism.flushed.rows.len() } else { 0 };
         logs + film.details.compactions.len() + clients + cluster + flushes
