@@ -1,4 +1,4 @@
-/** Tests the quiz, and holds its questions against those of `highwater grade`. LABS=all takes every lab. */
+/** Tests the quiz, and holds its questions against those of `highwater grade`. LABS is a pattern for more labs. */
 
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
@@ -17,10 +17,8 @@ const run = readFilm(loadFilm("kill-broker-1"));
 const cards = buildCards(run);
 const LEADS = "Who leads purchases-0 next?";
 const STUDENT = "Zoë  Ærø";
-const LABS =
-  process.env.LABS === "all"
-    ? readdirSync("../scenarios/labs").filter((name) => name.endsWith(".json"))
-    : ["kill-broker-1", "consumer-group-of-two", "unclean-election"];
+const WANTED = new RegExp(process.env.LABS ?? "^(kill-broker-1|consumer-group-of-two|unclean-election)\\.");
+const LABS = readdirSync("../scenarios/labs").filter((name) => name.endsWith(".json") && WANTED.test(name));
 
 for (const lab of LABS) {
   test(`grade has the page's questions and answers for ${lab}`, { skip }, () => {

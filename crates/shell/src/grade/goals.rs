@@ -16,6 +16,8 @@ use super::result::GoalResult;
 
 /// Reading all logs is costly. Within a wait, it is repeated only after this many nanoseconds.
 const SCAN_INTERVAL: u64 = 1_000_000_000;
+/// That interval grows by its own length for each this many frames, or else the cost of a busy run would be quadratic.
+const FRAMES_PER_INTERVAL: u64 = 20_000;
 
 /// The occasion of a check.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,7 +57,7 @@ impl GoalProgress {
         GoalProgress {
             earlier_violations: goals.iter().map(earlier).collect(),
             results: goals.iter().map(result).collect(),
-            goals: Arc::new(goals.iter().map(with_separate_events).collect()),
+            goals: Arc::new(goals.iter().map(with_separate_checks).collect()),
             ..GoalProgress::default()
         }
     }
@@ -162,16 +164,20 @@ impl GoalProgress {
             }
         }
 
+        // An exercise ends with a final read, and until then uses the running counts. A task has no such end.
+        let needs_scan =
+            self.phases.is_none() && (goal.violation.is_some() || goal.conditions.iter().any(reads_logs));
         let mut found = Vec::new();
         for (index, condition) in goal.conditions.iter().enumerate() {
-            if !self.seen_events.contains(&index) && !reads_logs(condition) {
+            let is_scanned = needs_scan && reads_logs(condition);
+            if !self.seen_events.contains(&index) && !is_scanned {
                 found.push(require(runner, world, condition)?);
             }
         }
         if let Some(command) = &goal.command {
             found.push(self.outputs.was_printed(runner, command)?);
         }
-        if goal.violation.is_some() || goal.conditions.iter().any(reads_logs) {
+        if needs_scan {
             found.push(self.scan_if_due(goal, runner, world, occasion)?);
         }
         Ok(found.join("; "))
@@ -186,14 +192,11 @@ impl GoalProgress {
         occasion: Occasion,
     ) -> Result<String, String> {
         let now = world.now().0;
-        let mut scanned = match occasion {
-            Occasion::WithinWait if now < self.next_scan => {
-                return Err(self.results[self.next].found.clone());
-            }
-            Occasion::AfterRun => runner.clone(),
-            _ => runner.validated_against_logs(world),
-        };
-        self.next_scan = now + SCAN_INTERVAL;
+        if occasion == Occasion::WithinWait && now < self.next_scan {
+            return Err(self.results[self.next].found.clone());
+        }
+        self.next_scan = now + SCAN_INTERVAL * (1 + world.counts().frames / FRAMES_PER_INTERVAL);
+        let mut scanned = runner.validated_against_logs(world);
 
         let mut found = Vec::new();
         for condition in goal.conditions.iter().filter(|condition| reads_logs(condition)) {
@@ -212,9 +215,11 @@ impl GoalProgress {
     }
 }
 
-/// Gives each event of a goal a condition of its own, so that it can be remembered.
-fn with_separate_events(goal: &Goal) -> Goal {
-    let separate = |condition: &Condition| match condition.depends_on(Input::Events) {
+/// Splits the conditions on events and on whole logs into their checks. An event can then be remembered, and the logs
+/// are read only when all else holds.
+fn with_separate_checks(goal: &Goal) -> Goal {
+    let separate = |condition: &Condition| match condition.depends_on(Input::Events) || reads_logs(condition)
+    {
         true => condition.checks.iter().map(|check| condition.with_only(check.clone())).collect(),
         false => vec![condition.clone()],
     };
