@@ -42,6 +42,10 @@ export function describeCut({ kind, oneWay, from, to }: Cut, nodes: readonly Nod
   const side = (names: readonly string[]) => {
     const isRest = names.length > 2 && names.length > Math.min(from.length, to.length) && isBetweenAllNodes;
     if (isRest) return label("picture.caption.other_nodes");
+    const brokers = nodes.filter(({ broker }) => broker);
+    const isEveryBroker =
+      names.length > 2 && names.length === brokers.length && brokers.every(({ name }) => names.includes(name));
+    if (isEveryBroker) return label("picture.caption.all_brokers");
 
     const clusters = [...new Set(nodes.flatMap(({ cluster }) => cluster ?? []))];
     const members = (cluster: string) => nodes.filter((node) => node.cluster === cluster).map(({ name }) => name);

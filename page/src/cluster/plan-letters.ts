@@ -13,15 +13,18 @@ import type { Parts } from "./parts.ts";
 import { type Box, brokerRows, hasRacks, type Plan, type Shape, SIZES, type Sizes } from "./plan.ts";
 import { CHAR_WIDTH, lengthOf } from "./text.ts";
 
-/** Fonts in rem. Letters keep their full width down to `comfortable`. */
+/** Fonts in rem. Only a lack of room makes one smaller than `comfortable`. */
 const SCREEN_FONTS = { largest: 1.4, comfortable: 1.2, smallest: 0.85 };
-const PHONE_FONTS = { largest: 1.05, comfortable: 0.95, smallest: 0.82 };
+const PHONE_FONTS = { largest: 1.05, comfortable: 0.82, smallest: 0.82 };
 const MIN_CARD_SCALE = 0.7;
 
 /** Sizes in em. Those of cards repeat letters.css. */
 const TALLEST_ROW = 4.7;
 const DISK_NOTE = 1.2;
 const RULE_WIDTH = 10.5;
+/** The width of a sole log, and of several together. */
+const USUAL_LOG = 14.5;
+const USUAL_LOGS = 29;
 const CARD = { head: 2.7, line: 1.15, shelfTitle: 1.5, shelfRow: 2, padding: 1.1, chip: 2, chipPadding: 0.8, again: 3 };
 
 /** The widths of what shares the last line of the lowest arrangement. */
@@ -82,13 +85,12 @@ function arrange(shapes: readonly Shape[], box: Box, parts: Parts, density: Plan
   const fixed = outside + sizes.name + sizes.bus + sizes.edge + (blocks.some(hasRacks) ? sizes.rack : 0);
 
   const needs = blocks.flatMap(({ partitions }) => partitions.map((partition) => needsOf(partition, parts, isSole)));
-  const fontFor = (cell: "roomy" | "tight", least: number) => {
-    const column = Math.max(least, ...needs.map((need) => need.fixed + need.slots * need[cell]));
-    return box.width / (fixed + count * (column + sizes.gap) + 0.1);
-  };
+  const fontFor = (columns: number) => box.width / (fixed + columns + count * sizes.gap + 0.1);
   const fonts = isPhone ? PHONE_FONTS : SCREEN_FONTS;
-  const tightFont = Math.min(fonts.comfortable, fontFor("tight", sizes.log));
-  const byWidth = Math.max(fontFor("roomy", RULE_WIDTH), tightFont, fonts.smallest);
+  // The answers to a question have logs of different lengths. The font ignores those for as long as it can.
+  const usual = Math.max(fonts.comfortable, fontFor(Math.max(count * RULE_WIDTH, isSole ? USUAL_LOG : USUAL_LOGS)));
+  const tightest = Math.max(sizes.log, ...needs.map((need) => need.fixed + need.slots * need.tight));
+  const byWidth = Math.max(fonts.smallest, Math.min(usual, fontFor(count * tightest)));
 
   const rows = Math.max(1, ...blocks.map(brokerRows));
   const marks = Math.max(0, ...blocks.map(({ readers }) => readers.length));
