@@ -3,6 +3,7 @@
 import { type LabelKey, label } from "../labels.ts";
 import { formatCount } from "../run/format.ts";
 import type { ShelfProps } from "./chip.tsx";
+import { isIsolated } from "./cuts.ts";
 import { isAway } from "./health.ts";
 import { SMALL } from "./offset-scale.ts";
 import type { Parts } from "./parts.ts";
@@ -63,14 +64,14 @@ export function cardsOf(state: ClusterState, parts: Parts): Card[] {
   const byName = new Map<string, PartitionState>();
   if (groups.length > 0) for (const partition of partitions) byName.set(partition.name, partition);
   return [
-    ...producers.map((producer) => producerCard(producer, parts)),
+    ...producers.map((producer) => producerCard(producer, state, parts)),
     ...others.map(({ name, status, kind }) => ({ name, status, tag: kind === name ? undefined : kind, lines: [] })),
     ...groups.map((group) => groupCard(group, byName, nodes)),
     ...consumers.flatMap((consumer) => consumerCard(consumer, state, parts) ?? []),
   ];
 }
 
-function producerCard(producer: ProducerState, parts: Parts): Card {
+function producerCard(producer: ProducerState, state: ClusterState, parts: Parts): Card {
   const { name, status, acks, letters, awaitsStart } = producer;
   const setting = acks !== undefined && parts.has("acks") ? `acks=${acks}` : undefined;
   if (letters === undefined) {
@@ -93,7 +94,11 @@ function producerCard(producer: ProducerState, parts: Parts): Card {
     { kind: "waiting", title: label("picture.producer.waiting"), chips: letters.waiting },
     { kind: "failed", title: label("picture.producer.failed"), chips: letters.failed },
   ];
-  return { name, status, awaitsStart, shelves, lines: line("plain", kind) };
+  return { name, status, awaitsStart, shelves, lines: [...line("plain", kind), ...isolationLine(state, name)] };
+}
+
+function isolationLine(state: ClusterState, client: string): CardLine[] {
+  return line("reason", isIsolated(state, client) && label("picture.link.isolated"));
 }
 
 function countsOf(
@@ -128,6 +133,7 @@ function consumerCard(consumer: ConsumerState, state: ClusterState, parts: Parts
   const source = consumer.readsFrom;
   const lines = [
     ...line("plain", group === undefined ? label("picture.consumer") : label("picture.consumer.group", { group })),
+    ...isolationLine(state, name),
     ...line("plain", isMember && assignmentText(consumer, state.partitions)),
     ...line("plain", source !== undefined && label("picture.consumer.source", { broker: source })),
     ...line(

@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { label } from "../labels.ts";
 import { type MenuAct, possibleActs, targetsOf } from "./acts.ts";
-import { cutOff, cutsOf } from "./cuts.ts";
+import { cutOff, cutsOf, isIsolated } from "./cuts.ts";
 import { Drawing, shapeOf } from "./drawing.tsx";
 import { Menu } from "./menu.tsx";
 import { type Parts, USUAL_PARTS } from "./parts.ts";
@@ -84,10 +84,12 @@ function Contents(props: ContentsProps) {
   );
 }
 
-/** Returns the faults that need a wire. Where each broker has a line to the controllers, that shows theirs. */
-function wiredLinks({ state: { nodes, links }, plan }: View): readonly LinkFault[] {
-  if (plan.sizes.bus === 0) return links;
-  return links.filter(({ from, to }) => !nodes.some(({ name, broker }) => !broker && (name === from || name === to)));
+/** Returns the faults that neither a broker's line to the controllers nor a card shows. */
+function wiredLinks({ state, plan }: View): readonly LinkFault[] {
+  const controllers = plan.sizes.bus > 0 ? state.nodes.filter(({ broker }) => !broker) : [];
+  const clients = state.hasLetters ? state.producers.filter(({ name }) => isIsolated(state, name)) : [];
+  const shown = new Set([...controllers, ...clients].map(({ name }) => name));
+  return state.links.filter(({ from, to }) => !shown.has(from) && !shown.has(to));
 }
 
 /** Keeps the plan of every shape, because seeks go back and forth between the few that a run has. */

@@ -67,3 +67,11 @@ export function controllerLinkOf({ nodes, links }: ClusterState, broker: string)
     name !== broker && own.some((link) => link.kind === kind && (link.from === name || link.to === name));
   return (["cut", "slow"] as const).find((kind) => controllers.every(({ name }) => affects(kind, name)));
 }
+
+/** Returns true for a client that has a link to no broker, in either direction. */
+export function isIsolated({ nodes, links }: ClusterState, client: string): boolean {
+  const cuts = links.filter(
+    ({ kind, oneWay, from, to }) => kind === "cut" && !oneWay && (from === client || to === client),
+  );
+  return nodes.every(({ name, broker }) => !broker || cuts.some(({ from, to }) => from === name || to === name));
+}

@@ -11,9 +11,13 @@ import { SMALL } from "./offset-scale.ts";
 import type { Parts } from "./parts.ts";
 import { brokerRows, type Shape } from "./plan.ts";
 import type { ClusterState } from "./state.ts";
-import { classes, countLabel, fitting } from "./text.ts";
+import { classes, countLabel, fitting, listSome } from "./text.ts";
 import { decisiveTimers, timerSentence } from "./timer.tsx";
 import type { View } from "./view.ts";
+
+const MAX_NAMES = 3;
+/** Cards with a smaller font are wide enough for two facts in a line. */
+const CROWDED_SCALE = 0.75;
 
 export function shapeOf(state: ClusterState, parts: Parts, focus?: string): Shape {
   return { blocks: blocksOf(state, focus, parts), cards: cardsOf(state, parts) };
@@ -42,6 +46,7 @@ export function Drawing({ view, shape, focus, children }: Props) {
     plan.stacked && "cv-stacked",
     plan.density && "cv-low",
     plan.density === "lowest" && "cv-lowest",
+    (plan.cardScale ?? 1) < CROWDED_SCALE && "cv-crowded",
     plan.isSole && "cv-sole",
     plan.sizes.bus > 0 && parts.has("controller") && "cv-bus",
     parts.has("disk") && "cv-disks",
@@ -77,7 +82,9 @@ function Caption({ view, omitted }: { view: View; omitted: string }) {
   const holds = nodes.flatMap(({ name, held: apis = [] }) =>
     apis.length === 0 ? [] : label("picture.caption.held", { name, apis }),
   );
-  const faults = [...cutsOf(links).map((cut) => describeCut(cut, nodes)), ...holds].join(" · ");
+  const names = nodes.filter(({ lostPower }) => lostPower).map(({ name }) => name);
+  const power = names.length === 0 ? [] : [label("picture.caption.no_power", { names: listSome(names, MAX_NAMES) })];
+  const faults = [...power, ...cutsOf(links).map((cut) => describeCut(cut, nodes)), ...holds].join(" · ");
   const [timer] = decisiveTimers(view);
   const sentence = timer === undefined ? "" : `◷ ${timerSentence(view, timer)}`;
   const { scrolls, blockWidth, caption = blockWidth, density } = view.plan;

@@ -56,7 +56,7 @@ function sizesOf(isSole: boolean, isPhone: boolean, parts: Parts, density: Plan[
     return density === "low" ? low : { ...low, controllers: 2.2, footer: 0 };
   }
   if (!isPhone) return sizes;
-  const narrow = { ...sizes, gutter: 1.2, rack: 1.7, gap: 0.3, log: 6.3, broker: sizes.broker + 0.7 };
+  const narrow = { ...sizes, gutter: 1.2, rack: 2.1, gap: 0.3, log: 6.3, broker: sizes.broker + 0.7 };
   return isSole ? { ...narrow, name: 7.2 } : { ...narrow, name: 5.5, bus: 0, heading: 3.7 };
 }
 

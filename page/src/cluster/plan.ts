@@ -239,7 +239,7 @@ function rate(blocks: readonly Block[], cards: number, box: Box, choice: Choice)
     ],
     // The list in the heading of a log beside a grid needs more room than a name.
     [columns.every(({ grid, log }) => grid === 0 || log >= MIN_LOG + 3), 0.15],
-    [shown === cards, 0.1],
+    [shown === cards, box.width >= WIDE_BOX && !box.largeText ? 0.4 : 0.1],
     [cardLines >= CARD_LINES, 0.04],
     [columns.every(({ grid }) => grid === 0), 0.2],
   ] as const;

@@ -75,6 +75,8 @@ export interface NodeState {
   /** Absent if the node is no controller. */
   readonly controller?: "active" | "voter" | "observer";
   readonly status: Status;
+  /** True if it is dead because its power has failed. */
+  readonly lostPower?: boolean;
   readonly fenced?: boolean;
   /** Other faults in force, in a few words each: `disk full`, `clock is off`. */
   readonly faults?: readonly string[];

@@ -37,7 +37,7 @@ export class Processes {
   constructor(private readonly run: Run) {
     const { facts, processes, nodes, clients } = run.film;
     const changes = facts.flatMap(({ at, kind, who, event = "" }) =>
-      kind === "process" && event in STATUS_AFTER ? [{ at, who, status: STATUS_AFTER[event] }] : [],
+      kind === "process" && event in STATUS_AFTER ? [{ at, who, event, status: STATUS_AFTER[event] }] : [],
     );
     this.changes = groupBy(changes, ({ who }) => who);
     const fences = facts.filter(({ kind }) => kind === "fenced" || kind === "unfenced");
@@ -80,6 +80,7 @@ export class Processes {
       broker: node.roles.includes("broker"),
       controller: node.roles.includes("controller") ? this.controllerRole(node, at) : undefined,
       status: this.statusAt(node.name, at),
+      lostPower: latest(this.changes.get(node.name), at)?.event === "power_lost",
       fenced: latest(this.fences.get(`${node.cluster} ${node.id}`), at)?.kind === "fenced",
       faults: inForce.filter(({ process }) => process === node.name).map(({ text }) => text),
       held: heldRequestsAt(this.run.film, node.name, at),
