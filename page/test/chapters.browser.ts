@@ -110,7 +110,7 @@ function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[]
         await openTab(page, "check");
         if (await has(page, `${control("back")}:enabled`)) await click(page, control("restart"));
         await perform(page, ...inputs);
-        await keepScreenshot(page, `${name}-${kind.replaceAll(" ", "-")}`);
+        if (solves) await keepScreenshot(page, `${name}-solved`);
         assert.deepEqual([await isSolved(page), problems.splice(0)], [solves, []]);
       });
     }

@@ -3,7 +3,7 @@
 import type { Wording } from "../labels.ts";
 import type { Rules } from "../play/offers.ts";
 import { fieldsOf } from "../play/starts.ts";
-import { expandSteps, isJsonObject, type Json, readScenario, type Step, stepsIn } from "../scenario/scenario.ts";
+import { isJsonObject, type Json, readScenario, type Scenario, type Step, stepsIn } from "../scenario/scenario.ts";
 
 export const TABS = ["watch", "try", "type", "check"] as const;
 export type ChapterTab = (typeof TABS)[number];
@@ -65,10 +65,18 @@ export function chapterOf({ name, text }: { name: string; text: string }): Chapt
   return chapter;
 }
 
+/** The text in a recording need not be a scenario, and Details shows such a run all the same. */
+function readOrEmpty(text: string): Scenario {
+  try {
+    return readScenario(text);
+  } catch {
+    return { steps: [] };
+  }
+}
+
 function readChapter(name: string, text: string): Chapter {
-  const file = readScenario(text || "{}");
+  const file = readOrEmpty(text);
   const tabs = fieldsOf(file.chapter);
-  const flat = (steps: Json | undefined) => expandSteps(stepsIn(steps)).map(({ step }) => step);
   const stops = flat(file.steps).filter((step) => "show" in step);
   const answers = Object.values(fieldsOf(file.variants)).map((variant) => fieldsOf(variant).then);
   const steps = [file.steps, ...answers, fieldsOf(tabs.check).steps].flatMap(flat);
@@ -95,6 +103,11 @@ function readChapter(name: string, text: string): Chapter {
     keys: keys.length > 0 ? keys : SAMPLE_KEYS,
     drawn: [...new Set(steps.flatMap((step) => texts(step.draw)))],
   };
+}
+
+/** Returns each step once, however often a `repeat` runs it. */
+function flat(steps: Json | undefined): Step[] {
+  return stepsIn(steps).flatMap((step) => (isJsonObject(step.repeat) ? flat(step.repeat.steps) : [step]));
 }
 
 const texts = (list: Json | undefined): string[] => [list ?? []].flat().map(String);
