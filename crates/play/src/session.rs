@@ -24,8 +24,10 @@ const TITLE: &str = "Free play";
 const MAX_SESSIONS: usize = 8;
 /// Maximum length of the output in one response, in bytes. Its end is kept.
 const MAX_OUTPUT_BYTES: usize = 200_000;
-/// The width of the page's terminal.
-const COLUMNS: usize = 76;
+/// The width of the terminal in the side pane of the detailed view.
+const PANE_COLUMNS: usize = 76;
+/// The width of the terminal in a chapter's Type and Check, which has only a few lines for a table.
+const TAB_COLUMNS: usize = 120;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -98,6 +100,7 @@ struct Session {
     shell: Shell,
     task: Option<SessionTask>,
     inputs: usize,
+    columns: usize,
 }
 
 /// The sessions that are not in use, the most recently used one last.
@@ -176,7 +179,8 @@ impl Simulator {
             }
             (None, text) => (self.start_free_play(text, seed)?, None),
         };
-        Ok(Session { name, seed, shell: shell.with_tasks(catalog::find_task), task, inputs: 0 })
+        let columns = if start.tab.is_some() { TAB_COLUMNS } else { PANE_COLUMNS };
+        Ok(Session { name, seed, shell: shell.with_tasks(catalog::find_task), task, inputs: 0, columns })
     }
 
     fn start_free_play(&self, text: Option<&str>, seed: u64) -> Result<Shell, RequestError> {
@@ -220,7 +224,7 @@ impl Session {
             screen.edit = reply.edit;
         }
         let lines: Vec<&str> = screen.output.split('\n').collect();
-        let fitted = reports::tool_tables::fit(&lines, COLUMNS).join("\n");
+        let fitted = reports::tool_tables::fit(&lines, self.columns).join("\n");
         // Records are printed as they are, with any control characters. Only tabs and line ends mean something here.
         let output = fitted.split('\t').map(reports::plain::sanitize).collect::<Vec<_>>().join("\t");
         Screen { output, prompt: self.shell.prompt(), pace: self.shell.pace(), ..screen }

@@ -17,7 +17,7 @@ export function CheckView({ desk }: { desk: Desk }) {
   const task = chapter.check;
   const rules = rulesOf(chapter, "check");
   const [showsHint, setShowsHint] = useState(false);
-  const [showsTerminal, setShowsTerminal] = useState(task?.controls?.join() === "type");
+  const [showsTerminal, setShowsTerminal] = useState(task?.controls?.includes("type") ?? false);
   const marks = session.marks.value;
   if (task === null || marks === null) return null;
 
