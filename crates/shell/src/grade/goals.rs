@@ -91,9 +91,8 @@ impl GoalProgress {
         let down = if self.phases.is_some() { down(runner, world) } else { SortedSet::new() };
         self.outputs.collect(runner, world, &down);
 
-        let first = self.next;
         let goals = self.goals.clone();
-        for goal in &goals[first..] {
+        for goal in &goals[self.next..] {
             let found = self.measure(goal, runner, world, &down, occasion);
             match self.require_duration(goal, found, world.now().0, occasion) {
                 Ok(found) => self.reach(found, runner.observer.seconds(world.now())),
@@ -108,9 +107,7 @@ impl GoalProgress {
         // healthy cluster from before the fault would pass for one from after the repair.
         if self.phases.is_none() {
             runner.observer.node_events.clear();
-            if self.next > first {
-                self.outputs.forget_ended();
-            }
+            self.outputs.end_check();
         }
     }
 
@@ -123,6 +120,7 @@ impl GoalProgress {
         self.next += 1;
         self.since = None;
         self.seen_events.clear();
+        self.outputs.forget_earlier();
         self.next_scan = 0;
     }
 

@@ -12,6 +12,8 @@ const FREE_OPTIONS: [&str; 4] =
 #[derive(Clone, Default)]
 pub(super) struct ToolOutputs {
     ended: Vec<EndedTool>,
+    /// The number of those that had ended by the previous check of the goals.
+    checked: usize,
     /// The tools in the background, with their arguments.
     running: Vec<(ProcId, Vec<String>)>,
 }
@@ -58,8 +60,13 @@ impl ToolOutputs {
         }
     }
 
-    pub fn forget_ended(&mut self) {
-        self.ended.clear();
+    pub fn end_check(&mut self) {
+        self.checked = self.ended.len();
+    }
+
+    /// Forgets the tools that had ended by the previous check.
+    pub fn forget_earlier(&mut self) {
+        self.ended.drain(..std::mem::take(&mut self.checked));
     }
 
     /// Checks for a task that the tool was run with at least the arguments of `expected`, and has printed its output.

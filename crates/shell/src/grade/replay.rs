@@ -16,8 +16,9 @@ pub(super) const POLL_INTERVAL: u64 = 100_000_000;
 pub(super) const MAX_STEPS: usize = 10_000;
 /// Two hours, in nanoseconds.
 const MAX_WAITS: u64 = 7_200_000_000_000;
-const MAX_EVENTS: u64 = 10_000_000;
-const MAX_FRAME_BYTES: u64 = 1 << 30;
+/// This and the next are about ten times what the largest exercise needs.
+const MAX_EVENTS: u64 = 2_000_000;
+const MAX_FRAME_BYTES: u64 = 500_000_000;
 /// Bounds the memory that nested `repeat` steps take.
 const MAX_UNROLLED_STEPS: usize = 200_000;
 
