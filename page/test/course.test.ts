@@ -17,10 +17,9 @@ import { commandsAt, isLesson, questionOf, type Stop, stopsOf, tellsOfLoss } fro
 import { blocksOf } from "../src/learn/tool-output.tsx";
 import { type Frame, framesBetween } from "../src/run/frames.ts";
 import type { Run } from "../src/run/run.ts";
-import { scenarioOf } from "../src/scenario/scenario.ts";
 import { PROGRAM, scenarioFile, skipWithout } from "./browser.ts";
 import { describe, describeMechanism, draw, MECHANISM, select, textOf } from "./lesson-drawing.ts";
-import { LESSON_FILES, runOf, runsOfCourse } from "./lesson-runs.ts";
+import { LESSON_FILES, runOf, runsOfWatch } from "./lesson-runs.ts";
 import { Truth } from "./lesson-truth.ts";
 import { mechanismAt } from "./mechanism-truth.ts";
 
@@ -29,13 +28,11 @@ const needsAll = skip || (process.env.CHAPTER !== undefined && "CHAPTER is set")
 const COURSE_SEED = 7;
 const SEEDS = Array.from({ length: Number(process.env.LESSON_SEEDS ?? 3) }, (_, index) => index + 1);
 
-const course = skip
-  ? []
-  : runsOfCourse(COURSE_SEED).filter(({ lab }) => scenarioOf(lab).steps.some((step) => "show" in step));
+const course = skip ? [] : runsOfWatch(COURSE_SEED);
 const courses = new Map([[COURSE_SEED, course]]);
 
 function runsOfChapter(chapter: string, seed: number): Run[] {
-  const runs = courses.get(seed) ?? runsOfCourse(seed);
+  const runs = courses.get(seed) ?? runsOfWatch(seed);
   courses.set(seed, runs);
   return runs.filter(({ lab }) => lab.name === chapter);
 }
@@ -71,8 +68,11 @@ function describeParts(run: Run, { at, hidden, drawn }: Stop): string[] {
 /** Leaves out values that last too short to be seen, since they depend on the seed. */
 function describeMetric(run: Run, metric: string, until: number): string[] {
   const VISIBLE = 500_000;
+  const RESTART = 1_500_000;
   return seriesOf(run, metric, until).map(({ label, points }) => {
-    const lasting = points.filter(({ at }, index) => (points[index + 1]?.at ?? Infinity) - at >= VISIBLE);
+    const lasting = points.filter(
+      ({ at, value }, index) => (points[index + 1]?.at ?? Infinity) - at >= (value === null ? RESTART : VISIBLE),
+    );
     const values = lasting.map(({ value }) => value ?? "none").filter((value, index, all) => value !== all[index - 1]);
     return `${metric} ${label}: ${values.join(", ")}`.replace(" :", ":");
   });

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { readFilmText } from "../src/film/read.ts";
 import type { Run } from "../src/run/run.ts";
@@ -23,9 +24,24 @@ export function writeCourse(...args: string[]): string {
 }
 
 /** Returns the run of each lesson up to its question, followed by the run of each answer. */
-export function runsOfCourse(seed: number): Run[] {
-  const films = filmsOf(writeCourse(...LESSON_FILES, "--seed", String(seed)));
+export function runsOfCourse(seed: number, files = LESSON_FILES): Run[] {
+  const films = filmsOf(writeCourse(...files, "--seed", String(seed)));
   return films.map((film) => readFilmText(gunzipSync(film).toString()));
+}
+
+/** Like `runsOfCourse`, but without the other tabs, which `learn` would rehearse for each seed. */
+export function runsOfWatch(seed: number): Run[] {
+  const folder = scratchFile(`watch-${seed}`);
+  mkdirSync(folder, { recursive: true });
+
+  const files = LESSON_FILES.flatMap((file) => {
+    const scenario = JSON.parse(readFileSync(file, "utf8"));
+    if (!scenario.steps?.some((step: object) => "show" in step)) return [];
+    const copy = join(folder, basename(file));
+    writeFileSync(copy, JSON.stringify({ ...scenario, chapter: undefined }));
+    return [copy];
+  });
+  return runsOfCourse(seed, files);
 }
 
 /** Returns the run of a scenario file, whatever its verdict. */

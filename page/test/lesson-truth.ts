@@ -133,6 +133,12 @@ export class Truth {
       leader >= 0 && !this.logOf(message.partition, leader, when).log.some((entry) => entry.name === name);
     const wasAppended = this.records.some((record) => this.film.texts?.[record.value] === name && record.at <= at);
 
+    // After a power loss, the checker can know that no copy is left before there is a new leader.
+    const isReported = this.film.violations.some(
+      (it) => it.name === "lost-write" && Math.round(it.at_seconds * 1e6) <= at,
+    );
+    if (isReported && wasAppended && this.film.nodes.every(({ id }) => lacksIt(id, at))) return true;
+
     // An old leader can acknowledge a message that is lost from that moment.
     if (wasAppended && lacksIt(leaderThen, at) && this.stateOf(message.partition, at).leader === leaderThen)
       return true;
@@ -157,9 +163,15 @@ export class Truth {
       isAnswered(row) && ["acknowledged", "lost"].includes(this.film.fates[row.fate]);
     const outline = (row: Row) => `(${this.nameOf(row)})`;
 
-    const acknowledged = sent.filter(isAcknowledged).map((row) => this.mark(this.nameOf(row), at));
+    const acksOf = ({ made }: Row) =>
+      this.film.acks_changes?.findLast((it) => it.process === name && it.at <= made)?.acks ?? acks;
+    const done = (isAssumed: boolean) =>
+      sent
+        .filter((row) => isAcknowledged(row) && (acksOf(row) === "0") === isAssumed)
+        .map((row) => this.mark(this.nameOf(row), at));
     return [
-      shelf(acks === "0" ? "takes as delivered" : "acknowledged", acknowledged),
+      shelf("acknowledged", done(false)),
+      shelf("takes as delivered", done(true)),
       shelf("waiting", sent.filter((row) => !isAnswered(row)).map(outline)),
       shelf("failed", sent.filter((row) => isAnswered(row) && !isAcknowledged(row)).map(outline)),
     ];
@@ -250,7 +262,7 @@ export class Truth {
       ({ id, roles }) => roles.includes("broker") && (this.film.partitions.length === 1 || replicas.includes(id)),
     );
     const rows = brokers.map(({ id, name }) => {
-      const { log, removed } = this.logOf(partition, id, at);
+      const { log, removed } = replicas.includes(id) ? this.logOf(partition, id, at) : { log: [], removed: [] };
       const cells = log.map((entry, offset) => {
         const isCommitted = offset < watermark && (leader < 0 || leaderLog[offset].epoch === entry.epoch);
         return isCommitted || this.isLost(entry.name, at) ? this.mark(entry.name, at) : `(${entry.name})`;

@@ -97,6 +97,12 @@ test("a follower's death names its timer, although no message waits", { skip }, 
   assert.match((await click({ kind: "next_change" })).headline, /^You waited \d s\. broker-3 has left the ISR/);
 });
 
+test("a dead consumer keeps its partition until its session ends", { skip }, async () => {
+  const { click } = await sessionOf({ ...SIMPLE, hasGroup: true });
+  const { note } = await click({ kind: "kill", target: "billing" }, send("B"), WAIT);
+  assert.match(note, /^orders-0 waits .*billing.* \d+ s\./);
+});
+
 test("a partition without a leader names the broker that it waits for", { skip }, async () => {
   const { click } = await sessionOf(SIMPLE);
   const { note } = await click(kill(1), kill(2), WAIT, kill(3), WAIT, WAIT, start(1), start(2), WAIT);

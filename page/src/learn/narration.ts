@@ -29,12 +29,12 @@ export function narrate(session: Run, since: Micros, inputs: readonly Input[]): 
   const changes = changesOf(session, before, input !== undefined && "target" in input ? input.target : undefined);
   const { summary, reasons, details } = reasonsAt(session, session.end);
 
-  // If the line is too short for both, the result goes before the action, which the student knows.
+  // If the line is too short for both, a change goes before the action, which the student knows.
   const action = input === undefined ? "" : actionOf(input, session.end - since);
   const others = [...changes.major, ...changes.minor];
   const result = (changes.major.length === 0 && summary) || others.shift() || (isWait ? label("change.nothing") : "");
   const hasRoom = result === "" || join([action, result]).length <= HEADLINE_CHARS;
-  const headline = hasRoom ? [action, result] : [result];
+  const headline = hasRoom ? [action, result] : [result === summary ? action || result : result];
   while (others.length > 0 && join([...headline, others[0]]).length <= HEADLINE_CHARS)
     headline.push(...others.splice(0, 1));
 
@@ -42,7 +42,7 @@ export function narrate(session: Run, since: Micros, inputs: readonly Input[]): 
   const note = [...reasons];
   const fits = (sentence: string) => note.length === 0 || join([...note, sentence]).length <= NOTE_CHARS;
   for (const sentence of [...details, ...others]) if (fits(sentence)) note.push(sentence);
-  if (!hasRoom && fits(action)) note.unshift(action);
+  if (!headline.includes(action) && fits(action)) note.unshift(action);
 
   return {
     headline: join(headline) || label("change.nothing"),

@@ -12,6 +12,7 @@ import type { Micros } from "../run/spans.ts";
 import { type Statement, sentencesOf, wordingOf } from "./sentences.ts";
 
 const OFFSETS_TOPIC = "__consumer_offsets";
+const CONSUMER_AWAY = ["member_session", "down", "paused", "not_started"];
 
 /** The labels for each kind of cause. The first one counts for whose placeholders the cause has values. */
 type Wordings = Readonly<Record<string, readonly LabelKey[]>>;
@@ -52,6 +53,7 @@ const WAITS: Wordings = {
   open_transaction: ["why.open_transaction"],
   paused: ["why.process"],
   down: ["why.process"],
+  not_started: ["why.process"],
 };
 
 /** The faults behind a wait. */
@@ -88,7 +90,7 @@ export function reasonsAt(run: Run, at: Micros): Reasons {
   const said = new Set(messages.map(wordingOf));
   const partitions = ofKind("partition").filter((wait) => !said.has(reasonText(wait)));
   const quorum = ofKind("quorum").flatMap(({ causes }) => rootOf(causes, at));
-  const statements = [...messages, ...explainAll(partitions), ...explainAll(ofKind("consumer")), ...quorum];
+  const statements = [...messages, ...quorum, ...explainAll(partitions), ...explainAll(ofKind("consumer"))];
 
   // The picture shows that a process is down, so the words add it only if they have not named the process yet.
   const named = waits.flatMap(({ causes }) => [causes.at(0)?.actor, ...(causes.at(0)?.nodes ?? [])]);
@@ -164,7 +166,10 @@ function valuesOf({ actor, nodes = [], count, needs, deadline = 0 }: FilmCause, 
 }
 
 /** Without letters, a producer stands for its messages. */
-function namesOf(run: Run, { kind, process = "", numbers = [], partition = -1 }: FilmWait): string[] {
+function namesOf(run: Run, { kind, process = "", numbers = [], partition = -1, causes }: FilmWait): string[] {
+  // If a consumer itself is away, then it is its partition that waits for it.
+  const isAway = kind === "consumer" && causes.some((it) => it.actor === process && CONSUMER_AWAY.includes(it.kind));
+  if (isAway) return partition < 0 ? [] : [run.partitions[partition].name];
   if (kind === "partition") return [run.partitions[partition]?.name ?? OFFSETS_TOPIC];
   if (kind !== "message" || !hasLetters(run)) return [process];
   return sentMessages(run)
