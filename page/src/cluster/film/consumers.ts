@@ -55,8 +55,7 @@ export class Consumers {
         ? reads.has(name) || resets.has(name) || assignments.has(name)
         : ["consumer", "transactional"].includes(clients.get(name)?.kind ?? "") ||
           (clients.has(name) && reads.has(name));
-    // A client that is never started is not among the film's processes.
-    this.all = [...new Set([...film.processes, ...clients.keys()])].filter(isConsumer).map((name) => {
+    this.all = film.processes.filter(isConsumer).map((name) => {
       const read = reads.get(name) ?? [];
       const moves = [
         ...(resets.get(name) ?? []),

@@ -79,6 +79,8 @@ function labelOf(run: Run, name: string): string {
   const producers = run.clients.filter(({ kind }) => kind === "producer").map((client) => client.name);
   const [, producer, number] = /^(.+)-(\d+)$/.exec(name) ?? [];
   const index = producers.indexOf(producer);
+  // A film may lack the value of a command's message that no broker has confirmed.
+  if (Object.hasOwn(run.film.command_acks ?? {}, producer)) return `#${Number(number) + 1}`;
   if (index < 0) return abbreviate(name, MAX_LABEL_CHARS);
   return producers.length === 1 ? number : `${ALPHABET[index]?.toLowerCase()}${number}`;
 }
