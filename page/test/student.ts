@@ -86,10 +86,15 @@ export async function fillIn(page: Page, form: string, fields: Record<string, st
 }
 
 export async function type(page: Page, text: string): Promise<void> {
+  // Try has no terminal, but shares its session with Type.
+  const isInTry = await has(page, '[data-tab="try"]');
+  if (isInTry) await click(page, "#chapter-tab-type");
+
   if (!(await has(page, ".terminal"))) await click(page, control("terminal"));
   await page.fill(".terminal-line textarea", text);
   await page.keyboard.press("Enter");
   await idle(page);
+  if (isInTry) await click(page, "#chapter-tab-try");
 }
 
 /** Turns inputs of the simulator into the clicks that cause them. */
