@@ -56,6 +56,7 @@ const PHONE_FONT = 0.85;
 /** The lines of a card above the clusters, and the least that one beside them needs. */
 const CARD_LINES = 4;
 const CORNER_LINES = 3;
+const CORNER_ROWS = 2;
 
 /** In rem. The height is infinite where the page scrolls. */
 export interface Box {
@@ -178,10 +179,10 @@ function rate(blocks: readonly Block[], cards: number, box: Box, choice: Choice)
   const [width, height] = [box.width / font, box.height / font];
   const room = width - (beside && cards > 0 ? SIZES.cards : 0);
   const hasCorner = box.largeText && !beside && cards > 0 && blocksPerRow === 2 && blocks.length % 2 === 1;
-  const corner = hasCorner ? heightOf(blocks[0], choice) : 0;
+  const cardHeight = (lines: number) => lines * SIZES.line + 1.1;
+  const corner = hasCorner ? Math.max(heightOf(blocks[0], choice), CORNER_ROWS * cardHeight(CORNER_LINES)) : 0;
   const cardsWidth = hasCorner ? width / 2 : width;
   const cardsPerRow = beside ? 1 : Math.max(1, Math.min(cards, Math.floor((cardsWidth - SIZES.gutter) / SIZES.cards)));
-  const cardHeight = (lines: number) => lines * SIZES.line + 1.1;
   const cardRows = hasCorner ? Math.floor(corner / cardHeight(CORNER_LINES)) : 1;
   const capacity = beside ? Math.floor((height - SIZES.footer) / cardHeight(2)) : cardRows * cardsPerRow;
   const shown = Math.min(cards, Number.isFinite(height) ? capacity : 8);
@@ -192,7 +193,7 @@ function rate(blocks: readonly Block[], cards: number, box: Box, choice: Choice)
   let rows = 0;
   for (let first = hasCorner ? -1 : 0; first < blocks.length; first += blocksPerRow) {
     const neighbours = blocks.slice(Math.max(0, first), first + blocksPerRow);
-    needed += Math.max(...neighbours.map((block) => heightOf(block, choice)));
+    needed += Math.max(first < 0 ? corner : 0, ...neighbours.map((block) => heightOf(block, choice)));
     rows += Math.max(...neighbours.map(brokerRows));
   }
   const stretch = Number.isFinite(height)
