@@ -1,13 +1,13 @@
 /** The tabs of a chapter, with a simulator behind them. */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { after, afterEach, test } from "node:test";
 import type { BrowserContextOptions, Page } from "playwright-core";
-import ENGLISH from "../src/labels.json";
 import type { Input } from "../src/play/connection.ts";
-import { assertFits, launch, scenarioFile, seriousViolations } from "./browser.ts";
+import { assertFits, launch, PROGRAM, scenarioFile, seriousViolations } from "./browser.ts";
 import { grade } from "./grade.ts";
 import { proofOf } from "./proofs.ts";
 import {
@@ -34,15 +34,11 @@ import {
 const NETWORK = "lesson-07-bad-network";
 const PARTITIONS = "lesson-13-three-partitions";
 const CHALLENGE = "challenge-3-duplicate";
-const FILES = [
-  `lessons/${NETWORK}`,
-  `lessons/${PARTITIONS}`,
-  "lessons/lesson-20-mirror",
-  `challenges/${CHALLENGE}`,
-].map((name) => `../scenarios/${name}.json`);
+// By its name, a challenge would stand for its chapter.
+const COURSE = [NETWORK, PARTITIONS, "lesson-20-mirror", `../scenarios/challenges/${CHALLENGE}.json`];
 
 const browser = await launch();
-const server = await startCourse(...FILES);
+const server = await startCourse(...COURSE);
 afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 after(() => Promise.all([browser.close(), server.stop()]));
 
@@ -95,7 +91,7 @@ test("a student does a sheet's failover in Type, solves the Check and hands it i
   );
   await keepScreenshot(page, "sheet-solved");
   assert.equal(await isSolved(page), true);
-  assert.match(grade(FILES[1], dirname(await handIn(page, "Kari Nordmann"))), /Kari Nordmann +1 of 1 solved/);
+  assert.match(grade(dirname(await handIn(page, "Kari Nordmann"))), /Kari Nordmann +1 of 1 solved/);
   assert.deepEqual(problems, []);
 });
 
@@ -281,7 +277,8 @@ test("two quick clicks send two letters, and the headline answers each click", a
 test("a Norwegian chapter that replaces all labels shows no English", async (context) => {
   const text = readFileSync("test/norsk.json", "utf8");
   const translate = (english: string) => ["blåbær", ...(english.match(/\{\w+\}/g) ?? [])].join(" ");
-  const labels = Object.fromEntries(Object.entries(ENGLISH).map(([key, english]) => [key, translate(english)]));
+  const table = JSON.parse(execFileSync(PROGRAM, ["learn", "--print-labels"], { encoding: "utf8" })).labels;
+  const labels = Object.fromEntries(Object.entries<string>(table).map(([key, english]) => [key, translate(english)]));
   const own = await startCourse(scenarioFile({ ...JSON.parse(text), labels }));
   context.after(own.stop);
   const { page, problems } = await visit(browser, own.url);
