@@ -279,7 +279,8 @@ export class Truth {
   private roleOf(partition: number, broker: number, at: number): string {
     const name = this.nodeName(broker);
     const { leader, isr, replicas } = this.stateOf(partition, at);
-    const status = this.statusOf(name, at);
+    const isHeld = this.film.holds?.some((it) => it.process === name && it.since <= at && at < (it.until ?? Infinity));
+    const status = this.statusOf(name, at) || (isHeld ? "❚❚ held" : "");
     if (!replicas.includes(broker)) return status || "no replica";
     if (leader === broker) return status === "" ? "★ leader" : `${status} ★`;
 

@@ -285,11 +285,13 @@ test("a Norwegian chapter that replaces all labels shows no English", async (con
 
   const wordsOf = (text: string) => text.match(/\p{L}{2,}/gu) ?? [];
   const allowed = new Set([...wordsOf(text.replace(/"[\w.]+":/g, "")), "blåbær", "og"]);
-  const kafkaNames = /(broker|controller)-\d+|acks(=all)?|\w+(\.\w+){2,}|ISR|Fetch|BrokerHeartbeat|AlterPartition/g;
+  const kafkaNames =
+    /(broker|controller)-\d+|acks(=all)?|^all$|__consumer_offsets|\w+(\.\w+){2,}|ISR|Fetch|BrokerHeartbeat|AlterPartition/g;
   const english = new Set<string>();
+  // The shell and Kafka's tools print English, as they would in a real terminal.
   const read = async () => {
     const shown = await page.evaluate(() =>
-      [...document.querySelectorAll('.page *:not([role="log"] [lang="en"])')].flatMap((element) => [
+      [...document.querySelectorAll('.page *:not(.terminal [lang="en"])')].flatMap((element) => [
         ...[...element.childNodes].map((node) => (node instanceof Text ? node.data : "")),
         ...["aria-label", "title", "placeholder"].map((name) => element.getAttribute(name) ?? ""),
       ]),

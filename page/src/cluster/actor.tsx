@@ -1,6 +1,7 @@
 /** The name of a node, rack or client. Where the caller accepts acts, it is a button that opens a menu of them. */
 
 import type { ComponentChildren } from "preact";
+import { nameOfTarget } from "./acts.ts";
 import { classes } from "./text.ts";
 import type { View } from "./view.ts";
 
@@ -14,7 +15,7 @@ interface ActorProps {
 }
 
 export function Actor({ view: { actions }, name, about, class: kind, children }: ActorProps) {
-  const label = [name, ...about].filter(Boolean).join(", ");
+  const label = [nameOfTarget(name), ...about].filter(Boolean).join(", ");
   const shared = { class: classes("cv-actor", kind), "aria-label": label, title: label };
   if (!actions?.targets.includes(name)) {
     return (

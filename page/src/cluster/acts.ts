@@ -1,5 +1,6 @@
 /** The faults and repairs that are possible for a node, a rack or a client. */
 
+import { label } from "../labels.ts";
 import type { Act, ClusterState, NodeState, SessionAct, Status } from "./state.ts";
 
 export type MenuAct = Act | SessionAct;
@@ -31,6 +32,13 @@ const CONTROLLER_REQUESTS = ["Fetch", "Vote"];
 const ACTS_ON_COMMANDS: readonly string[] = ["kill", "stop", "pause", "resume"];
 
 export const rackTarget = (rack: string) => RACK_PREFIX + rack;
+
+/** Returns a target's name in the lesson's language. */
+export function nameOfTarget(target: string): string {
+  return target.startsWith(RACK_PREFIX)
+    ? label("picture.rack.named", { rack: target.slice(RACK_PREFIX.length) })
+    : target;
+}
 
 /** Returns true for an act that a branch of a run and a real cluster take too. */
 export function isPlainAct(act: MenuAct): act is Act {

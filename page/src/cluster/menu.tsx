@@ -2,7 +2,7 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type LabelKey, label } from "../labels.ts";
-import type { MenuAct } from "./acts.ts";
+import { type MenuAct, nameOfTarget } from "./acts.ts";
 
 const ACT_LABELS: Readonly<Record<MenuAct["kind"], LabelKey>> = {
   kill: "picture.menu.kill",
@@ -68,8 +68,8 @@ export function Menu({ name, button, acts, isUpFront = () => true, onAct, onClos
     event.preventDefault();
   };
   return (
-    <div ref={ref} class="cv-menu" popover="manual" role="menu" aria-label={name} onKeyDown={onKeyDown}>
-      <p aria-hidden="true">{name}</p>
+    <div ref={ref} class="cv-menu" popover="manual" role="menu" aria-label={nameOfTarget(name)} onKeyDown={onKeyDown}>
+      <p aria-hidden="true">{nameOfTarget(name)}</p>
       {shown.map((act) => {
         const other = "other" in act ? act.other : undefined;
         const api = "api" in act ? act.api : undefined;

@@ -73,7 +73,7 @@ function Line(props: TerminalProps) {
   const { session, children } = props;
   return (
     <div class="terminal-line">
-      <span class="prompt" aria-hidden="true">
+      <span class="prompt" lang="en" aria-hidden="true">
         {session?.prompt.value ?? "$ "}
       </span>
       <textarea
