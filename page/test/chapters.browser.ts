@@ -1,6 +1,6 @@
 /**
  * Repeats the claims and the hints of each chapter by clicks, and marks what the page hands in. CHAPTER selects chapters
- * by a part of their name. HIGHWATER_LONG=1 makes all wrong attempts, and not only the shortest.
+ * by a part of their name. Of the wrong attempts, it makes the shortest: tasks.test.ts has all of them.
  */
 
 import assert from "node:assert/strict";
@@ -98,18 +98,16 @@ for (const { name, text } of chapters) {
   }
 }
 
-/** Makes an attempt at each task that has one, hands them in as one file, and marks that. */
-function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[] | undefined): void {
+/** Makes an attempt at each task, hands them in as one file, and marks that. */
+function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[]): void {
   const solves = kind === "solution";
   test(`Check, ${kind}: the page and grade say "${solves ? "solved" : "not solved"}"`, async (context) => {
     for (const { name } of tasks) {
-      const inputs = inputsOf(name);
-      if (inputs === undefined) continue;
       await context.test(name, async () => {
         await begin(name);
         await openTab(page, "check");
         if (await has(page, `${control("back")}:enabled`)) await click(page, control("restart"));
-        await perform(page, ...inputs);
+        await perform(page, ...inputsOf(name));
         if (solves) await keepScreenshot(page, `${name}-solved`);
         assert.deepEqual([await isSolved(page), problems.splice(0)], [solves, []]);
       });
@@ -121,10 +119,6 @@ function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[]
   });
 }
 
-const wrongAttempts = (name: string) => proofOf(name).wrong.toSorted((a, b) => a.length - b.length);
-const rounds = process.env.HIGHWATER_LONG ? Math.max(...tasks.map(({ name }) => wrongAttempts(name).length)) : 1;
-
 testAttempts("untouched", () => []);
-for (let round = 0; round < rounds; round++)
-  testAttempts(`wrong attempt ${round + 1}`, (name) => wrongAttempts(name).at(round));
+testAttempts("wrong attempt", (name) => proofOf(name).wrong.toSorted((a, b) => a.length - b.length)[0]);
 testAttempts("solution", (name) => proofOf(name).solution);

@@ -45,7 +45,7 @@ test("clicks lose messages to an unclean election, and the saved page shows them
     await click(page, "Wait 10 s", "Wait 10 s");
   }
   await cluster(page)
-    .getByText(/^\d\d wait$/)
+    .getByText(/^\d\d wait\s*$/)
     .waitFor();
   await act(page, "broker-1", "Start");
   await click(page, "Wait 10 s", "Unclean election", "Wait 10 s");

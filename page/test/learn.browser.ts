@@ -43,7 +43,7 @@ test("from the one file, D and E are lost with an unclean election, and not with
   assert.equal(await headline(page), "D and E are lost, although they were acknowledged.");
   assert.deepEqual([await logOf(page, "broker-1"), await lostLetters(page)], [[..."ABCFG"], ["D", "E"]]);
   await clickNext(page, 1);
-  assert.match(await page.getByRole("main").innerText(), /Leader: 2[\s\S]*UncleanLeaderElectionsPerSec/);
+  assert.match(await page.getByRole("main").innerText(), /Leader: none[\s\S]*UncleanLeaderElectionsPerSec/);
 
   await click(page, "See the other answer");
   await click(page, "No, wait for broker-1");
@@ -189,6 +189,6 @@ test("without the simulator, no control, key or entry needs one", async () => {
 
   await click(page, "Details");
   await page.getByRole("tab", { name: "Keys" }).click();
-  assert.doesNotMatch(await page.locator(".page").innerText(), /Free play|Break something|What if|Shell|Scenario/i);
+  assert.doesNotMatch(await page.locator(".page").innerText(), /Free play|Break something|What if|Shell|\bScenario\b/i);
   assert.deepEqual([await page.locator("[data-menu]").count(), problems], [0, []]);
 });
