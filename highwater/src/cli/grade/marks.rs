@@ -1,6 +1,6 @@
 //! Marks each task of a student's file. Whatever goes wrong becomes a note, and the other tasks and files go on.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
 use scenario::ScenarioFile;
 use shell::grade::hand_in::{HandInEntry, QuizAnswers, StudentWork};
@@ -9,6 +9,10 @@ use shell::grade::{Grade, Marker, grade_handed_in};
 
 use super::files::StudentFile;
 use super::tasks::TeacherTasks;
+use super::timeout::with_timeout;
+
+/// Real time for one task, which normally takes a few seconds at most.
+const TASK_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 pub struct MarkedFile {
@@ -84,8 +88,10 @@ fn mark_entry(entry: &HandInEntry, student: &str, tasks: &TeacherTasks) -> Marke
     };
     let name = file.as_ref().map_or(&entry.task, |file| &file.name).clone();
 
-    let result = catch_unwind(AssertUnwindSafe(|| score(file?, entry, student))).unwrap_or_else(|_| {
-        Err("the simulator stopped on an assertion, which is a bug of Highwater".to_owned())
+    let result = file.cloned().and_then(|file| {
+        let entry = entry.clone();
+        let student = student.to_owned();
+        with_timeout(TASK_TIMEOUT, move || score(&file, &entry, &student))
     });
     let (score, notes) = result.unwrap_or_else(|problem| (TaskScore::NotMarked, vec![problem]));
     MarkedTask { name, score, notes }

@@ -4,6 +4,7 @@ mod files;
 mod marks;
 mod table;
 mod tasks;
+mod timeout;
 
 use std::path::{Path, PathBuf};
 
