@@ -120,6 +120,14 @@ fn only_the_teachers_chapter_counts() {
 }
 
 #[test]
+fn the_teacher_is_told_of_a_file_that_replaces_a_built_in_task() {
+    let project = Project::with(&[("eve.json", hand_in("Eve", CHALLENGE, json!([])))]);
+    project.write(&format!("{CHALLENGE}.json"), &chapter(1).to_string());
+    let printed = project.highwater(&format!("grade {CHALLENGE}.json eve.json"));
+    assert!(printed.stderr.contains("replaces the built-in task"), "{printed:?}");
+}
+
+#[test]
 fn names_stay_text() {
     for (name, cell) in [
         ("Ærø, \"Åse\"", r#""Ærø, ""Åse""""#),

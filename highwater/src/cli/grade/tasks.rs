@@ -10,6 +10,7 @@ use shell::grade::has_same_cluster;
 
 use crate::builtin;
 use crate::cli::input::Input;
+use crate::cli::out;
 
 /// The built-in scenarios that a class works on. Others, such as the benchmarks, can take minutes.
 const TEACHING_FOLDERS: [&str; 5] = ["lessons", "challenges", "course", "labs", "anomalies"];
@@ -36,6 +37,14 @@ impl TeacherTasks {
                 return Err(format!(
                     "error: {} and {} have the same name\n  = help: {help}",
                     other.path.display(),
+                    path.display()
+                ));
+            }
+
+            // With `grade class/*`, a student's edited chapter arrives here as if it were the teacher's.
+            if path.is_file() && builtin::find(&file.name).is_some() {
+                out::eprintln(&format!(
+                    "warning: {} replaces the built-in task of that name\n  = help: if it is a student's file, name the students' folder in place of its files",
                     path.display()
                 ));
             }
