@@ -2,6 +2,8 @@
 
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 
+use super::paste::is_cluster_command;
+
 /// The languages of blocks that hold commands.
 const SHELLS: [&str; 18] = [
     "bash",
@@ -109,7 +111,10 @@ pub fn is_markdown(text: &str) -> bool {
             if !info.is_empty() || text[range.clone()].trim_start().starts_with('`'))
     });
 
-    let mark = fence.map(|(_, range)| range.start).or(definition);
+    // A footnote of plain text looks like a definition, and Markdown would take its unindented commands for prose.
+    let has_bare_command =
+        text.lines().any(|line| !line.starts_with([' ', '\t']) && is_cluster_command(line));
+    let mark = fence.map(|(_, range)| range.start).or(definition.filter(|_| !has_bare_command));
     mark.is_some_and(|at| !text.starts_with("#!") && !text[..at].contains("<<"))
 }
 
@@ -226,6 +231,7 @@ mod tests {
             ("Run:\n```\nls\n```\n", true),
             ("1. Run:\n   ~~~sh\n   cat <<EOF\n   ~~~\n", true),
             ("See [the tools].\n\n[the tools]: tools.html\n", true),
+            ("docker stop broker-1\n\n[1]: https://kafka.apache.org\n", false),
             ("# A comment\n\n    ls\n", false),
             ("Title\n~~~~~\nls\n", false),
             ("cat > README.md <<'EOF'\n```\nls\n```\nEOF\n", false),
