@@ -140,8 +140,9 @@ export class Truth {
     if (isReported && wasAppended && this.film.nodes.every(({ id }) => lacksIt(id, at))) return true;
 
     // An old leader can acknowledge a message that is lost from that moment.
-    if (wasAppended && lacksIt(leaderThen, at) && this.stateOf(message.partition, at).leader === leaderThen)
-      return true;
+    const leaderNow = this.stateOf(message.partition, at).leader;
+    const hasSuccessor = leaderNow >= 0 && leaderNow !== leaderThen;
+    if (wasAppended && lacksIt(leaderThen, at) && !hasSuccessor) return true;
     return terms.some(
       ({ at: since, leader = -1 }, index) =>
         message.answered < since && since <= at && leader !== terms[index - 1]?.leader && lacksIt(leader, since),

@@ -84,7 +84,8 @@ function timerLines({ timers = [], clients }: Film, at: number): string[] {
     const timer = next(running.filter((it) => it.process === process));
     const isProducer = clients.some(({ name, kind }) => name === process && kind === "producer");
     if (isProducer && timer !== next(running)) return [];
-    return `timers: ${process} ${timer.kind} ${Math.max(0, Math.ceil((timer.deadline - at) / 1e6))} s`;
+    const seconds = Math.max(0, Math.ceil((timer.deadline - at) / 1e6));
+    return `timers: ${process} ${timer.kind} ${isProducer ? "timeout " : ""}${seconds} s`;
   });
 }
 
