@@ -51,7 +51,7 @@ test("from the one file, D and E are lost with an unclean election, and not with
   assert.deepEqual([await logOf(page, "broker-2"), await lostLetters(page)], [[..."ABCDEFG"], []]);
   await clickNext(page, 1);
   await click(page, "Next chapter");
-  await page.getByText("7. A slow follower").waitFor();
+  await page.getByText("7. A bad network").waitFor();
   assert.deepEqual(problems, []);
 });
 
