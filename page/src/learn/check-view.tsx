@@ -5,7 +5,7 @@ import { label } from "../labels.ts";
 import { SessionControls } from "../play/controls.tsx";
 import type { Marks } from "../play/marks.ts";
 import { rulesOf } from "./chapter.ts";
-import { NextButton, Panel, Prose, Sign } from "./frame.tsx";
+import { NextButton, Panel, Prose, Sign, useScrollToWords } from "./frame.tsx";
 import { HandIn } from "./hand-in.tsx";
 import { afterTab } from "./navigation.ts";
 import { type Desk, reshape } from "./tabs.ts";
@@ -18,6 +18,7 @@ export function CheckView({ desk }: { desk: Desk }) {
   const rules = rulesOf(chapter, "check");
   const [showsHint, setShowsHint] = useState(false);
   const [showsTerminal, setShowsTerminal] = useState(task?.controls?.includes("type") ?? false);
+  useScrollToWords(showsHint);
   const marks = session.marks.value;
   if (task === null || marks === null) return null;
 

@@ -19,6 +19,7 @@ export function Frame({ place, children }: { place: Place; children: ComponentCh
   const { chapter, tab, origin } = place;
   const title = origin === null ? label("course.free_play") : numberedTitle(chapter);
   useTitle(title);
+  useScrollToWords(`${chapter.name} ${tab}`);
   const tabs = tabsOf(chapter);
   const panel = tabs.length > 1 ? ({ role: "tabpanel", "aria-labelledby": tabId(tab) } as const) : {};
 
@@ -198,6 +199,13 @@ export function Prose({ text }: { text: string }) {
       )}
     </>
   );
+}
+
+/** On a phone, the button that brings new words can be a screen below them. */
+export function useScrollToWords(shown: unknown): void {
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+  }, [shown]);
 }
 
 export function useTitle(title: string): void {

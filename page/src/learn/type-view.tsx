@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { label } from "../labels.ts";
 import type { Session } from "../play/session.ts";
 import { insertCommand, Terminal, TerminalKey } from "../play/terminal.tsx";
-import { Dots, NextButton, Panel, Sign } from "./frame.tsx";
+import { Dots, NextButton, Panel, Sign, useScrollToWords } from "./frame.tsx";
 import { afterPrompt, promptIndex } from "./navigation.ts";
 import { type Desk, ownSlot } from "./tabs.ts";
 import { answerOf, RestartButtons, SessionScene } from "./try-view.tsx";
@@ -14,6 +14,7 @@ export function TypeView({ desk }: { desk: Desk }) {
   const { chapter, session } = desk;
   const prompts = chapter.type ?? [];
   const index = promptIndex(chapter);
+  useScrollToWords(index);
   const prompt = prompts.at(index);
   const isDone = workOf(chapter).typed.includes(index);
   const words = prompt
