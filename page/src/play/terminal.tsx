@@ -82,7 +82,8 @@ function Line(props: TerminalProps) {
         spellcheck={false}
         autocapitalize="off"
         autocomplete="off"
-        autocorrect="off"
+        // As a property, which Preact would set, any text means true.
+        ref={(field) => field?.setAttribute("autocorrect", "off")}
         enterkeyhint="send"
         placeholder={label("type.placeholder")}
         value={draft.value}
