@@ -68,10 +68,11 @@ function describeParts(run: Run, { at, hidden, drawn }: Stop): string[] {
 /** Leaves out values that last too short to be seen, since they depend on the seed. */
 function describeMetric(run: Run, metric: string, until: number): string[] {
   const VISIBLE = 500_000;
-  const RESTART = 1_500_000;
+  // A broker reports nothing for about half a second while it starts.
+  const VISIBLE_GAP = 1_000_000;
   return seriesOf(run, metric, until).map(({ label, points }) => {
     const lasting = points.filter(
-      ({ at, value }, index) => (points[index + 1]?.at ?? Infinity) - at >= (value === null ? RESTART : VISIBLE),
+      ({ at, value }, index) => (points[index + 1]?.at ?? Infinity) - at >= (value === null ? VISIBLE_GAP : VISIBLE),
     );
     const values = lasting.map(({ value }) => value ?? "none").filter((value, index, all) => value !== all[index - 1]);
     return `${metric} ${label}: ${values.join(", ")}`.replace(" :", ":");

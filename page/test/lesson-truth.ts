@@ -133,11 +133,9 @@ export class Truth {
       leader >= 0 && !this.logOf(message.partition, leader, when).log.some((entry) => entry.name === name);
     const wasAppended = this.records.some((record) => this.film.texts?.[record.value] === name && record.at <= at);
 
-    // After a power loss, the checker can know that no copy is left before there is a new leader.
-    const isReported = this.film.violations.some(
-      (it) => it.name === "lost-write" && Math.round(it.at_seconds * 1e6) <= at,
-    );
-    if (isReported && wasAppended && this.film.nodes.every(({ id }) => lacksIt(id, at))) return true;
+    // A leader's own disk can lose a message, which stays lost after that leader's term.
+    const termEnd = terms.find((term) => term.at > message.answered && term.leader !== leaderThen)?.at ?? Infinity;
+    if (wasAppended && termEnd <= at && lacksIt(leaderThen, termEnd)) return true;
 
     // An old leader can acknowledge a message that is lost from that moment.
     const leaderNow = this.stateOf(message.partition, at).leader;

@@ -100,7 +100,8 @@ test("a follower's death names its timer, although no message waits", { skip }, 
 test("a dead consumer keeps its partition until its session ends", { skip }, async () => {
   const { click } = await sessionOf({ ...SIMPLE, hasGroup: true });
   const { note } = await click({ kind: "kill", target: "billing" }, send("B"), WAIT);
-  assert.match(note, /^orders-0 waits .*billing.* \d+ s\./);
+  assert.match(note, /the group gives up on billing in 3\d s\./);
+  assert.doesNotMatch(note, /billing waits/);
 });
 
 test("a partition without a leader names the broker that it waits for", { skip }, async () => {
