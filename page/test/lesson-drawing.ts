@@ -141,7 +141,7 @@ export function describeMechanism(scene: Tag): string[] {
   const timers = ["broker", "controller", "client"].flatMap((kind) =>
     select(scene, `cv-${kind}`).flatMap((owner) =>
       select(owner, "cv-timer").map(
-        (it) => `timers: ${owner.props[`data-${kind}`]} ${it.props["data-timer"]} ${/\d+ s/.exec(textOf(it))}`,
+        (it) => `timers: ${owner.props[`data-${kind}`]} ${it.props["data-timer"]} ${textOf(it)}`,
       ),
     ),
   );
