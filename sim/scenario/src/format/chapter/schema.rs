@@ -58,8 +58,7 @@ const CHAPTER: Schema = Schema::Object(&Object {
         opt(
             "replaces",
             TEXTS,
-            "The built-in exercises and challenges that this chapter covers. Their names open this chapter \
-             of the built-in course.",
+            "Only for the built-in course: the exercises and challenges whose names open this chapter.",
         ),
     ],
 });
@@ -151,7 +150,6 @@ const GOAL: Schema = Schema::Object(&Object {
     doc: "A goal has at least one of `expect`, `violation` and `command`. It is reached when all of them hold.",
     fields: &[
         LABEL,
-        opt("note", Schema::Text, "An explanation for the student who has reached the goal."),
         opt(
             "expect",
             Schema::Either(&[CONDITION, Schema::List(&CONDITION)], "a condition, or a list of conditions"),

@@ -36,7 +36,7 @@ pub struct Task {
 #[derive(Clone, Debug, Default)]
 pub struct Goal {
     pub label: String,
-    /// An explanation for the student who has reached the goal.
+    /// The `note` of the step, if this is a goal of an exercise.
     pub note: Option<String>,
     pub conditions: Vec<Condition>,
     /// Time for which the conditions must keep holding.
@@ -241,7 +241,7 @@ fn steps_of_goal(goal: &Tree) -> Vec<Tree> {
 fn goal(tree: &Tree, steps: &[Step]) -> Result<Goal, Diagnostic> {
     Ok(Goal {
         label: read::string(tree.required("label")?)?,
-        note: tree.optional("note", read::string)?,
+        note: None,
         conditions: steps
             .iter()
             .filter_map(|step| step.verb.as_expect())
