@@ -23,8 +23,7 @@ pub const PICTURE_LIMITS: &str = include_str!("../../src/cluster/limits.json");
 /// The simulator as a WebAssembly module, if this build has it.
 pub const SIMULATOR: Option<&[u8]> = simulator();
 /// The command that installs a build with the simulator, when it is run in a clone.
-pub const ADD_SIMULATOR: &str =
-    "rustup target add wasm32-unknown-unknown; cargo install --locked --path highwater --features simulator";
+pub const ADD_SIMULATOR: &str = "rustup target add wasm32-unknown-unknown && cargo install --locked --path highwater --features simulator";
 
 #[cfg(feature = "simulator")]
 const fn simulator() -> Option<&'static [u8]> {
