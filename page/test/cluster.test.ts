@@ -6,11 +6,15 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { type MenuAct, possibleActs, targetsOf } from "../src/cluster/acts.ts";
 import { blocksOf } from "../src/cluster/blocks.ts";
+import { cardsOf } from "../src/cluster/card-contents.ts";
+import { chipText } from "../src/cluster/chip.tsx";
 import { cutOff, cutsOf, describeCut } from "../src/cluster/cuts.ts";
 import { clusterStateAt } from "../src/cluster/from-film.ts";
 import { gridOf } from "../src/cluster/grid.tsx";
 import { stretchTexts } from "../src/cluster/log-bar.tsx";
 import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
+import { USUAL_PARTS } from "../src/cluster/parts.ts";
+import { pictureAt } from "../src/cluster/picture.ts";
 import { planOf } from "../src/cluster/plan.ts";
 import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
@@ -320,6 +324,31 @@ test("records that differ from the leader's are counted apart from the cells bes
   const log = { start: 0, end: 628 };
   assert.deepEqual(stretchTexts(stretch, 378, log).slice(2), ["376 + 2 differ", "376"]);
   assert.deepEqual(stretchTexts(stretch, 376, log).slice(2), ["376 differ", "376"]);
+});
+
+test("a consumer's card names what it has read, also after the log has dropped it", () => {
+  // The key ann gets the value A, a tombstone, and the value B.
+  const records = [1, -1, 2].map((value, offset) => [SECOND, 0, offset, 0, 0, -1, value, -1]);
+  const written = {
+    texts: ["ann", "A", "B"],
+    records: table(["at", "partition", "offset", "epoch", "key", "key_number", "value", "value_number"], records),
+    appends: [[SECOND, 0, 0, 0, 2, 0]],
+    reads: [[2 * SECOND, 4, 0, 0, 1]],
+  };
+  const seen = (spec: Partial<FilmSpec>) => {
+    const state = pictureAt(readFilm(buildFilm({ ...written, ...spec })), 4 * SECOND);
+    const card = cardsOf(state, USUAL_PARTS).at(-1);
+    const shelf = card?.shelves?.[0];
+    return {
+      read: shelf?.chips.map((chip) => chipText(chip, Infinity, shelf.showsKeys)).join(", ") ?? card?.lines[0].text,
+      log: state.partitions[0].replicas[0].letters?.cells.map(({ letter }) => letter.label),
+    };
+  };
+
+  const read = "ann:A, ann:∅";
+  assert.deepEqual(seen({ compactions: table(RANGE, [[3 * SECOND, 0, 0, 0, 0]]) }), { read, log: ["∅", "B"] });
+  assert.deepEqual(seen({ starts: table(REPLICA, [[3 * SECOND, 0, 0, 2]]) }), { read, log: ["B"] });
+  assert.deepEqual(seen({ markers: [[3 * SECOND, 0, 0, 3, 1]] }), { read, log: undefined });
 });
 
 test("an ISR of one broker does not read as a size", () => {

@@ -17,16 +17,16 @@ import type {
   ProducerState,
   Status,
 } from "./state.ts";
-import { CHAR_WIDTH, countLabel, fitting, localName, statusWord } from "./text.ts";
+import { CHAR_WIDTH, countLabel, fitting, localName, statusWord, withKey } from "./text.ts";
 
 export interface CardLine {
   readonly text: string;
-  readonly kind: "alarm" | "reason" | "plain";
+  readonly kind: "alarm" | "reason" | "plain" | "list";
 }
 
 export interface Card {
   readonly name: string;
-  /** Absent for a group, which is no process. */
+  /** Absent for a group, which is no process, and for a consumer that has a row too. */
   readonly status?: Status;
   readonly tag?: string;
   /** The most important first. */
@@ -39,6 +39,8 @@ export interface Card {
 }
 
 const MAX_NAME_BESIDE_ACKS = 9;
+/** The width of a line of a card, in em of small text. */
+const LINE_ROOM = (SIZES.cards - 1.2) / SMALL;
 
 const GROUP_STATES: Readonly<Partial<Record<string, LabelKey>>> = {
   Stable: "picture.group.stable",
@@ -123,10 +125,16 @@ function countsOf(
   ];
 }
 
-/** Without letters, a consumer has a row beneath the logs, and no card. */
+/** Without letters, a consumer has a row beneath the logs, and a card only to name what it has read. */
+function readCard({ name, read = [] }: ConsumerState): Card | undefined {
+  if (read.length === 0) return undefined;
+  const names = read.map((letter) => withKey(letter, letter.label));
+  return { name, tag: label("picture.consumer.has_read"), lines: line("list", names.join(", ")) };
+}
+
 function consumerCard(consumer: ConsumerState, state: ClusterState, parts: Parts): Card | undefined {
   const { name, status, group, letters, awaitsStart } = consumer;
-  if (letters === undefined) return undefined;
+  if (letters === undefined) return readCard(consumer);
 
   const isMember = status === "running" && group !== undefined;
   const offsets = state.groups.find((other) => other.name === group)?.offsetsPartition;
@@ -141,11 +149,12 @@ function consumerCard(consumer: ConsumerState, state: ClusterState, parts: Parts
       isMember && parts.has("offsets-topic") && offsets?.leader === null && label("picture.group.no_coordinator"),
     ),
   ];
+  const { showsKeys } = letters;
   const done = letters.isSlow ? "picture.consumer.processed" : "picture.consumer.has_read";
   const shelves: ShelfProps[] = [
-    { kind: "processed", title: label(done), chips: letters.processed },
-    { kind: "working", title: label("picture.consumer.working"), chips: letters.working },
-    { kind: "abandoned", title: label("picture.consumer.abandoned"), chips: letters.abandoned },
+    { kind: "processed", title: label(done), chips: letters.processed, showsKeys },
+    { kind: "working", title: label("picture.consumer.working"), chips: letters.working, showsKeys },
+    { kind: "abandoned", title: label("picture.consumer.abandoned"), chips: letters.abandoned, showsKeys },
   ];
   return { name, status, awaitsStart, lines, shelves, isReader: true };
 }
@@ -156,6 +165,13 @@ function assignmentText({ positions }: ConsumerState, partitions: readonly Parti
     return own.map(({ name }) => name).join(", ");
   const numbers = own.map(({ name }) => name.slice(name.lastIndexOf("-") + 1)).join(", ");
   return label("picture.consumer.partitions", { count: own.length, numbers });
+}
+
+/** The lag gets a line of its own where the card would cut it off. */
+function lagLines(state: string, lag: string): CardLine[] {
+  const both = fitting(LINE_ROOM, label("picture.group.state_and_lag", { state, lag }));
+  const texts = both === "" ? [label("picture.group.lag", { lag }), state] : [both];
+  return texts.flatMap((text) => line("plain", text));
 }
 
 function groupCard(
@@ -189,10 +205,7 @@ function groupCard(
       ...counted("alarm", group.skipped, "picture.count.skipped"),
       ...counted("alarm", group.repeated, "picture.count.repeated"),
       ...line("reason", isAway(coordinator) && label("picture.group.coordinator_away", about)),
-      ...line(
-        "plain",
-        group.committed.length > 0 ? label("picture.group.state_and_lag", { state, lag: formatCount(lag) }) : state,
-      ),
+      ...(group.committed.length > 0 ? lagLines(state, formatCount(lag)) : line("plain", state)),
       ...line("plain", coordinator !== undefined && !isAway(coordinator) && label("picture.group.coordinator", about)),
     ],
   };

@@ -15,7 +15,7 @@ import { portOf } from "./wires.tsx";
 const MAX_NAME = 13;
 
 function heightOf({ kind, text }: CardLine): number {
-  if (kind !== "reason") return kind === "alarm" ? 1.3 : 1;
+  if (kind === "alarm" || kind === "plain") return kind === "alarm" ? 1.3 : 1;
   return 0.9 * Math.ceil((text.length * CHAR_WIDTH * (text.includes("_") ? 1 : SMALL)) / (SIZES.cards - 1.2));
 }
 

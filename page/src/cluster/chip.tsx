@@ -2,7 +2,7 @@
 
 import { label } from "../labels.ts";
 import type { Chip } from "./state.ts";
-import { abbreviate } from "./text.ts";
+import { abbreviate, withKey } from "./text.ts";
 
 /** A longer label is a word, and has a smaller font. */
 export const MAX_LETTER_LENGTH = 2;
@@ -14,14 +14,21 @@ interface LetterProps {
   readonly chip: Chip;
   /** The most characters of the label that have room. */
   readonly limit?: number;
+  readonly showsKey?: boolean;
   /** A second line, such as the key. */
   readonly note?: string;
   /** What a screen reader says after the name. */
   readonly remarks?: readonly (string | false)[];
 }
 
-export function LetterChip({ chip: { letter, state, isRepeat }, limit = Infinity, note, remarks = [] }: LetterProps) {
+export function chipText({ letter }: Chip, limit: number, showsKey = false): string {
   const text = abbreviate(letter.label, limit);
+  return showsKey ? withKey(letter, text) : text;
+}
+
+export function LetterChip({ chip, limit = Infinity, showsKey, note, remarks = [] }: LetterProps) {
+  const { letter, state, isRepeat } = chip;
+  const text = chipText(chip, limit, showsKey);
   const remark = [state === "lost" && label("picture.message.lost"), ...remarks].filter(Boolean).join(", ");
   const title = letter.key === null ? letter.name : `${letter.key}: ${letter.name}`;
   return (
@@ -40,6 +47,7 @@ export interface ShelfProps {
   readonly kind: "acknowledged" | "assumed" | "waiting" | "failed" | "processed" | "working" | "abandoned" | "deleted";
   readonly title: string;
   readonly chips: readonly Chip[];
+  readonly showsKeys?: boolean;
 }
 
 /** Returns the most characters of a label on a shelf. */
@@ -57,7 +65,7 @@ export function Shelf(shelf: ShelfProps) {
       <ul aria-label={title}>
         {chips.map((chip, index) => (
           <li key={index}>
-            <LetterChip chip={chip} limit={shelfLimit(shelf)} />
+            <LetterChip chip={chip} limit={shelfLimit(shelf)} showsKey={shelf.showsKeys} />
           </li>
         ))}
       </ul>

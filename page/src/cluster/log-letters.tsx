@@ -5,8 +5,8 @@ import { LetterChip, MAX_LETTER_LENGTH, Shelf } from "./chip.tsx";
 import { type Column, line } from "./log-bar.tsx";
 import { logEndOf, type OffsetScale, SMALL } from "./offset-scale.ts";
 import type { Parts } from "./parts.ts";
-import type { LetterRoom, PartitionState, ReplicaState } from "./state.ts";
-import { abbreviate, CHAR_WIDTH, fitting } from "./text.ts";
+import type { LetterRoom, LogState, PartitionState, ReplicaState } from "./state.ts";
+import { abbreviate, CHAR_WIDTH, fitting, MAX_KEY_LENGTH } from "./text.ts";
 import type { View } from "./view.ts";
 
 /** Widths in em. */
@@ -23,7 +23,8 @@ const DELETED_TITLE = 1.6;
 /** Even an empty log has room for this many letters, so that the first ones change no size. Words need it all. */
 const MIN_CELLS = 3;
 const MIN_RULER = 5;
-const MAX_KEY_LENGTH = 6;
+/** The font of a key, in em. letters.css repeats it. */
+const KEY_FONT = 0.9;
 const TIGHT_LENGTH = 3;
 const EPOCH_LENGTH = 3;
 const NO_ROOM: LetterRoom = { cells: 0, dropped: 0, labelLength: 1, keyLength: 0 };
@@ -105,16 +106,18 @@ export function LogLetters({ view: { parts }, column, replica, broker }: Props) 
   const { end = 0, flushed = end } = replica.log ?? {};
   const onDisk = parts.has("disk") ? flushed : end;
   const earlier = cells.filter(({ offset }) => offset < scale.firstCell).length;
-  const limit = Math.max(MAX_LETTER_LENGTH, Math.round((pitchOf(scale) - CELL_PADDING) / CHAR_WIDTH));
+  const characters = (pitchOf(scale) - CELL_PADDING) / CHAR_WIDTH;
+  const limit = Math.max(MAX_LETTER_LENGTH, Math.round(characters));
+  const keyLimit = Math.max(MAX_LETTER_LENGTH, Math.round(characters / KEY_FONT));
   // The high watermark says nothing about a replica outside the ISR.
   const hasWatermark =
     parts.has("high_watermark") && partition.leader !== null && partition.isr.includes(replica.broker);
 
   const chipAt = (offset: number) => {
     const cell = cells.find((cell) => cell.offset === offset);
-    if (cell === undefined) return null;
+    if (cell === undefined) return <Gap log={replica.log} offset={offset} />;
     const epoch = parts.has("epochs") ? label("picture.message.epoch", { epoch: cell.epoch }) : "";
-    const key = abbreviate(cell.letter.key ?? "", epoch === "" ? limit : Math.max(1, limit - EPOCH_LENGTH));
+    const key = abbreviate(cell.letter.key ?? "", epoch === "" ? keyLimit : Math.max(1, limit - EPOCH_LENGTH));
     const remarks = [
       cell.state === "pending" && label("picture.message.pending"),
       offset >= onDisk && label("picture.log.not_on_disk"),
@@ -139,6 +142,16 @@ export function LogLetters({ view: { parts }, column, replica, broker }: Props) 
       {hasWatermark && line(scale, partition.highWatermark, "cv-watermark")}
     </>
   );
+}
+
+/** Marks the place of a record that compaction or retention has removed. */
+function Gap({ log, offset }: { log: LogState | undefined; offset: number }) {
+  if (log === undefined || offset >= log.end) return null;
+  const isDeleted = offset < log.start;
+  if (!isDeleted && !log.recordAt?.(offset)?.removed) return null;
+
+  const text = label(isDeleted ? "picture.record.deleted" : "picture.record.removed", { offset });
+  return <span class="cv-vacated" role="img" aria-label={text} title={text} />;
 }
 
 /** Underlines what is on the disk, and what is only in memory. A screen reader gets that with each letter. */

@@ -8,6 +8,7 @@ import { type Placed, placedRecords, recordsInLog, type SentMessage, sentMessage
 import { isDown } from "./film/processes.ts";
 import { acksAt } from "./film/producers.ts";
 import { type Reading, readingsOf } from "./film/readings.ts";
+import { recordsOf } from "./film/records.ts";
 import { clusterStateAt } from "./from-film.ts";
 import LIMITS from "./limits.json";
 import type { Chip, ClusterState, ConsumerState, LetterRoom, PartitionState, ProducerState } from "./state.ts";
@@ -29,9 +30,8 @@ export function hasLetters(run: Run): boolean {
     if (!isSmall || longestLog(run.logs) > 2 * limits.messages) return false;
 
     const hasTransactions = run.markers.length > 0 || rows(film.transactional).length > 0;
-    const removesRecords = rows(film.starts).some(({ offset }) => offset > 0) || rows(film.compactions).length > 0;
     const hasValues = film.records !== undefined && (longestLog(run.logs) === 0 || placedRecords(run).length > 0);
-    return hasValues && !hasTransactions && !removesRecords;
+    return hasValues && !hasTransactions;
   });
 }
 
@@ -40,7 +40,7 @@ function longestLog(logs: Run["logs"]): number {
 }
 
 export function pictureAt(run: Run, at: Micros): ClusterState {
-  if (!hasLetters(run)) return clusterStateAt(run, at);
+  if (!hasLetters(run)) return withReadRecords(run, at, clusterStateAt(run, at));
 
   const state = clusterStateAt(run, at, { endedCommands: true });
   const producers = state.producers.map((producer) => withSentLetters(run, at, producer));
@@ -53,6 +53,23 @@ export function pictureAt(run: Run, at: Micros): ClusterState {
     consumers: withoutOldCommands(run, consumers, ({ letters }) => letters?.processed),
     others: [],
   };
+}
+
+/** A run can have few messages and yet no letters, as with transactions. Its consumers still name what they have read. */
+function withReadRecords(run: Run, at: Micros, state: ClusterState): ClusterState {
+  const { messages } = LIMITS.letters;
+  if (run.messages.sent.length > messages || recordsOf(run).length > 2 * messages) return state;
+
+  const consumers = state.consumers.map((consumer) => {
+    const own = readingsOf(run).filter((reading) => reading.consumer === consumer.name && reading.received <= at);
+    return { ...consumer, read: own.map(({ record }) => record.letter) };
+  });
+  return { ...state, consumers };
+}
+
+/** True if a message replaces or deletes an earlier one, which only their keys can show. */
+function keysMatter(run: Run): boolean {
+  return (run.film.compactions?.at.length ?? 0) > 0 || recordsOf(run).some(({ value }) => value === null);
 }
 
 /** A command that has ended gives way to the next, unless it is the witness of a lost message. */
@@ -115,7 +132,10 @@ function withLogLetters(run: Run, at: Micros, partition: PartitionState): Partit
 
   const replicas = partition.replicas.map(({ broker, log, staleLeader }) => {
     const { kept, dropped } = recordsInLog(run, index, broker, at);
-    const cells = kept.map((record) => ({ ...chip(record), offset: record.offset, epoch: record.epoch }));
+    const isRemoved = ({ offset }: Placed) => offset < (log?.start ?? 0) || log?.recordAt?.(offset)?.removed;
+    const cells = kept
+      .filter((record) => !isRemoved(record))
+      .map((record) => ({ ...chip(record), offset: record.offset, epoch: record.epoch }));
     return { broker, log, staleLeader, letters: { cells, dropped: dropped.map(chip).filter(isLost) } };
   });
   const room = roomOf(run, topic);
@@ -149,6 +169,7 @@ function withReadLetters(run: Run, at: Micros, consumer: ConsumerState): Consume
   });
 
   const letters = {
+    showsKeys: keysMatter(run),
     isSlow: (run.film.processing?.at.length ?? 0) > 0,
     processed: own.filter(({ processed }) => processed <= at).map(chip),
     working: open.filter(({ ended }) => ended > at).map(pending),

@@ -7,7 +7,7 @@
  */
 
 import type { Card } from "./card-contents.ts";
-import { type ShelfProps, shelfLimit } from "./chip.tsx";
+import { chipText, type ShelfProps, shelfLimit } from "./chip.tsx";
 import { needsOf } from "./log-letters.tsx";
 import type { Parts } from "./parts.ts";
 import { type Box, brokerRows, hasRacks, type Plan, type Shape, SIZES, type Sizes } from "./plan.ts";
@@ -143,9 +143,9 @@ function heightOfCards(cards: readonly Card[], sizes: Sizes): number {
 function rowsOf(shelf: ShelfProps, width: number): number {
   let rows = 0;
   let free = 0;
-  for (const { letter, isRepeat } of shelf.chips) {
-    const length = Math.min(lengthOf(letter.label), shelfLimit(shelf));
-    const chip = Math.max(CARD.chip, length * CHAR_WIDTH + CARD.chipPadding) + (isRepeat ? CARD.again : 0);
+  for (const item of shelf.chips) {
+    const length = lengthOf(chipText(item, shelfLimit(shelf), shelf.showsKeys));
+    const chip = Math.max(CARD.chip, length * CHAR_WIDTH + CARD.chipPadding) + (item.isRepeat ? CARD.again : 0);
     if (chip > free) {
       rows++;
       free = width;

@@ -129,7 +129,7 @@ export interface ReplicaState {
   /** True if the broker acts as the leader although the controller has chosen another one. */
   readonly staleLeader?: boolean;
   readonly letters?: {
-    /** By offset. */
+    /** By offset, without those that compaction or retention has removed. */
     readonly cells: readonly (Chip & { readonly offset: number; readonly epoch: number })[];
     /** The lost messages that it has had and dropped. */
     readonly dropped: readonly Chip[];
@@ -197,6 +197,8 @@ export interface ConsumerState {
   /** The partitions that it reads, by name, each with the next offset to be read if that is known. */
   readonly positions: readonly { readonly partition: string; readonly offset: number | null }[];
   readonly received?: number;
+  /** What it has received, in a small run that has bars. */
+  readonly read?: readonly Letter[];
   /** The node that it last fetched records from, if that is a follower. */
   readonly readsFrom?: string;
   /** The error with which it has failed. */
@@ -204,6 +206,7 @@ export interface ConsumerState {
   readonly letters?: {
     /** True if processing takes time in this run. */
     readonly isSlow: boolean;
+    readonly showsKeys?: boolean;
     readonly processed: readonly Chip[];
     readonly working: readonly Chip[];
     /** Those that it had received, and not processed, when it ended. */

@@ -2,12 +2,13 @@
 
 import { type LabelKey, label } from "../labels.ts";
 import { formatCount } from "../run/format.ts";
-import type { RecordState, Status } from "./state.ts";
+import type { Letter, RecordState, Status } from "./state.ts";
 
 /** The average width of a character in em, for a wide font. Layout uses it instead of measuring. */
 export const CHAR_WIDTH = 0.62;
 /** The width of a rule such as `2 of 3, needs 2`, which has many spaces, compared with other text. */
 export const RULE_DENSITY = 0.88;
+export const MAX_KEY_LENGTH = 6;
 
 /** Control characters, and those that change the direction of the text around them. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -48,6 +49,11 @@ export function recordLabel({ key, value, marker }: RecordState): string {
   if (key === null || key === undefined) return shortenNumbered(value ?? "", 10);
   if (value === undefined || /^[\w.-]{1,40}-\d+$/.test(value ?? "")) return shorten(key, 10);
   return `${shorten(key, 6)}:${value === null ? "∅" : shorten(value, 6)}`;
+}
+
+/** Returns `ann:A`, or `A` for a message without a key. */
+export function withKey({ key }: Letter, text: string): string {
+  return key === null ? text : `${abbreviate(key, MAX_KEY_LENGTH)}:${text}`;
 }
 
 export function describeRecord(offset: number, record: RecordState | undefined): string {

@@ -56,8 +56,6 @@ fn why_no_letters(film: &Value, limits: &LetterLimits) -> Option<String> {
     let features = [
         (nodes.iter().any(|node| node["cluster"] != nodes[0]["cluster"]), "several clusters"),
         (has_rows("markers") || has_rows("transactional"), "transactions"),
-        (has_rows("compactions"), "compaction"),
-        (list(&film["starts"]["offset"]).iter().any(|change| *change != 0), "deleted records"),
     ];
 
     over(list(&film["messages"]["number"]).len(), limits.messages, "messages")
