@@ -81,6 +81,7 @@ test("the first lab has the program's digest, stays after an error, and is recog
   await page.getByText("a run on Apache Kafka, which this page cannot run").waitFor();
 
   await page
+    .getByRole("banner")
     .getByRole("combobox", { name: "Lab" })
     .selectOption({ label: "acks-1-loses: acks=1 can lose acknowledged messages" });
   await page.getByText("highwater run acks-1-loses --seed 7").waitFor();
