@@ -284,7 +284,8 @@ test("a Norwegian chapter that replaces all labels shows no English", async (con
   const { page, problems } = await visit(browser, own.url);
 
   const wordsOf = (text: string) => text.match(/\p{L}{2,}/gu) ?? [];
-  const allowed = new Set([...wordsOf(text.replace(/"[\w.]+":/g, "")), "blåbær", "og"]);
+  // Beside an epoch, a chip has room only for the start of the key "kari".
+  const allowed = new Set([...wordsOf(text.replace(/"[\w.]+":/g, "")), "blåbær", "og", "ka", "kar"]);
   const kafkaNames =
     /(broker|controller)-\d+|acks(=all)?|^all$|__consumer_offsets|\w+(\.\w+){2,}|ISR|Fetch|BrokerHeartbeat|AlterPartition/g;
   const english = new Set<string>();
