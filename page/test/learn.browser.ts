@@ -67,10 +67,12 @@ async function* everyStop(page: Page): AsyncGenerator<string> {
 test("a remote reaches every stop, where nothing overlaps, is cut off, or is too small to read", async () => {
   const { page, problems } = await openCourse();
   const seen = new Set<string>();
+  const flaws: string[] = [];
   for await (const stop of everyStop(page)) {
     seen.add(stop.replace(/^.*?: /, ""));
-    assert.deepEqual(await flawsOfLayout(page, 16), [], stop);
+    for (const flaw of await flawsOfLayout(page, 16)) flaws.push(`${stop} ${flaw}`);
   }
+  assert.deepEqual(flaws, []);
 
   const written = LESSON_FILES.map((file) => readScenario(readFileSync(file, "utf8")))
     .flatMap(({ steps, variants }) => [steps, ...Object.values(fieldsOf(variants)).map((it) => fieldsOf(it).then)])
@@ -81,7 +83,11 @@ test("a remote reaches every stop, where nothing overlaps, is cut off, or is too
 
 test("every stop fits the width of a phone", async () => {
   const { page } = await openCourse({ viewport: PHONE });
-  for await (const stop of everyStop(page)) assert.deepEqual(await flawsOfLayout(page, 11), [], stop);
+  const flaws: string[] = [];
+  for await (const stop of everyStop(page)) {
+    for (const flaw of await flawsOfLayout(page, 11)) flaws.push(`${stop} ${flaw}`);
+  }
+  assert.deepEqual(flaws, []);
 });
 
 test("a question fits a phone that is held sideways", async () => {

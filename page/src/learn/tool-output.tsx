@@ -1,7 +1,11 @@
 /** Lays out what one of Kafka's tools has printed, and highlights what the lesson is about. */
 
+import { shorten } from "../cluster/text.ts";
+
 /** Lines with fewer words are not taken for a table. */
 const MIN_COLUMNS = 3;
+/** A longer cell, such as a member's id, is shortened unless it is highlighted. */
+const MAX_CELL_LENGTH = 14;
 
 interface Field {
   readonly text: string;
@@ -18,7 +22,7 @@ export function ToolOutput({ lines, patterns }: { lines: readonly string[]; patt
       {blocksOf(lines, patterns).map(([head, ...rows], index) =>
         rows.length === 0 ? (
           <p key={index} class="fields">
-            {head.map(fieldOf)}
+            {head.map((field, column) => fieldOf(field, column))}
           </p>
         ) : (
           <table key={index}>
@@ -33,7 +37,9 @@ export function ToolOutput({ lines, patterns }: { lines: readonly string[]; patt
               {rows.map((row, line) => (
                 <tr key={line}>
                   {row.map((field, column) => (
-                    <td key={column}>{fieldOf(field, column)}</td>
+                    <td key={column} data-column={head[column].text}>
+                      {fieldOf(field, column, MAX_CELL_LENGTH)}
+                    </td>
                   ))}
                 </tr>
               ))}
@@ -45,11 +51,10 @@ export function ToolOutput({ lines, patterns }: { lines: readonly string[]; patt
   );
 }
 
-/** A long field, such as a member's id, is cut short on the screen unless it is highlighted. */
-function fieldOf({ text, isNamed }: Field, index: number) {
+function fieldOf({ text, isNamed }: Field, index: number, limit = Infinity) {
   return (
     <span key={index} class={isNamed ? "explained" : ""} title={text}>
-      {text}{" "}
+      {isNamed ? text : shorten(text, limit)}{" "}
     </span>
   );
 }
