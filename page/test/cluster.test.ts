@@ -234,7 +234,14 @@ test("the links of a cut are joined into its two sides", () => {
     cuts.map((cut) => describeCut(cut, state.nodes)),
     ["Cut: broker-2, broker-3 cannot reach broker-1"],
   );
-  assert.deepEqual([...cutOff(cuts)], ["broker-1"]);
+  assert.deepEqual([...cutOff(cuts, state.nodes)], ["broker-1"]);
+});
+
+test("of two equal sides, the one where clients still reach a node is not cut off", () => {
+  const { nodes } = stateAt(1, {});
+  const marked = (from: string[], to: string[]) => [...cutOff([{ kind: "cut", oneWay: false, from, to }], nodes)];
+  assert.deepEqual(marked(["broker-1", "broker-2"], ["broker-3", "shop"]), ["broker-1", "broker-2"]);
+  assert.deepEqual(marked(["broker-1"], ["shop"]), ["broker-1", "shop"]);
 });
 
 test("the grid begins with the affected partitions, and counts them", () => {

@@ -34,7 +34,9 @@ export function draw(run: Run, at: number, hidden: readonly string[] = [], drawn
   const parts = partsOf(run, drawn, hidden);
   const shape = shapeOf(state, parts);
   const plan = state.hasLetters ? letterPlanOf([shape], BOX, parts) : planOf(shape, [], BOX);
-  return expand(h(Drawing, { shape, view: { state, plan, parts, cutOff: cutOff(cutsOf(state.links)) } }))[0] as Tag;
+  return expand(
+    h(Drawing, { shape, view: { state, plan, parts, cutOff: cutOff(cutsOf(state.links), state.nodes) } }),
+  )[0] as Tag;
 }
 
 /** Returns the descendants that have this tag or class. */

@@ -7,7 +7,7 @@ import { Shelf } from "./chip.tsx";
 import { mostImportant } from "./health.ts";
 import { SMALL } from "./offset-scale.ts";
 import { type Plan, SIZES } from "./plan.ts";
-import { CHAR_WIDTH, classes, shortenNumbered, statusText, statusWord } from "./text.ts";
+import { CHAR_WIDTH, classes, clientTitle, shortenNumbered, statusText, statusWord } from "./text.ts";
 import { Timer, timerOf } from "./timer.tsx";
 import type { View } from "./view.ts";
 import { portOf } from "./wires.tsx";
@@ -71,13 +71,15 @@ export function Cards({ view, cards }: { view: View; cards: readonly Card[] }) {
 
 function CardBox({ view, card, lines }: { view: View; card: Card; lines: readonly CardLine[] }) {
   const { name, status, tag, shelves } = card;
+  // Beside a time line, a card keeps the name that its lane has.
+  const title = shelves === undefined ? name : clientTitle(name);
   const texts = card.lines.map(({ text }) => text);
   const timer = status && timerOf(view, name);
   const body = (
     <>
-      <span class={classes("cv-title", name.length >= MAX_NAME && "cv-long")}>
+      <span class={classes("cv-title", title.length >= MAX_NAME && "cv-long")}>
         <b data-place={status && name}>
-          {shelves === undefined && /-\d+$/.test(name) ? shortenNumbered(name, MAX_NAME) : name}
+          {shelves === undefined && /-\d+$/.test(title) ? shortenNumbered(title, MAX_NAME) : title}
         </b>{" "}
         <small>{tag}</small>
       </span>

@@ -63,7 +63,7 @@ function Contents(props: ContentsProps) {
     onFocus?.(partition);
   };
 
-  const view = { state, plan, parts, actions, cutOff: cutOff(cutsOf(state.links)) };
+  const view = { state, plan, parts, actions, cutOff: cutOff(cutsOf(state.links), state.nodes) };
   const cuts = cutsOf(wiredLinks(view));
   const flights = state.flights ?? [];
   return (

@@ -26,12 +26,17 @@ export function cutsOf(links: readonly LinkFault[]): Cut[] {
   return [...cuts.values()].sort((a, b) => a.kind.localeCompare(b.kind));
 }
 
-/** Returns the names on the smaller side of each cut, or on both if they are equal. */
-export function cutOff(cuts: readonly Cut[]): Set<string> {
-  const smaller = ({ from, to }: Cut) => [
-    ...(from.length <= to.length ? from : []),
-    ...(to.length <= from.length ? to : []),
-  ];
+/**
+ * Returns the names on the smaller side of each cut. Equal sides are both cut off, unless only one of them can go on
+ * working, because it has both nodes and clients.
+ */
+export function cutOff(cuts: readonly Cut[], nodes: readonly NodeState[]): Set<string> {
+  const isNode = (name: string) => nodes.some((node) => node.name === name);
+  const canWork = (side: readonly string[]) => side.some(isNode) && !side.every(isNode);
+  const smaller = ({ from, to }: Cut) => {
+    const order = from.length - to.length || Number(canWork(from)) - Number(canWork(to));
+    return [...(order <= 0 ? from : []), ...(order >= 0 ? to : [])];
+  };
   return new Set(cuts.filter(({ kind }) => kind === "cut").flatMap(smaller));
 }
 

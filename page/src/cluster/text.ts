@@ -76,6 +76,11 @@ export function localName(name: string, cluster: string | undefined): string {
   return isPrefixed ? name.slice(cluster.length + 1) : name;
 }
 
+/** The simulator calls a command without a name `command-3`, which the person who typed it has never seen. */
+export function clientTitle(name: string): string {
+  return /^command-\d+$/.test(name) ? label("picture.command") : name;
+}
+
 /** `a, b and 3 more` */
 export function listSome(items: readonly string[], limit: number): string {
   if (items.length <= limit) return items.join(", ");

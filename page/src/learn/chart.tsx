@@ -79,7 +79,7 @@ export function Chart({ run, metric, until, commands }: ChartProps) {
       <ol class="events">
         {marks.map(({ at, events }, index) => (
           <li key={at}>
-            <b>{index + 1}</b> {sentencesOf(events).join(", ")}
+            <b>{index + 1}</b> {sentencesOf(events).join("; ")}
           </li>
         ))}
         {commands.length > 0 && (

@@ -54,7 +54,7 @@ function Suggestion({ command, isDone }: { command: string; isDone: boolean }) {
   return (
     <div class="suggestion">
       <button type="button" data-control="insert" onClick={() => insertCommand(command)}>
-        <strong>{label("type.insert")}</strong> <code>{command}</code>
+        <strong>{label("type.insert")}</strong> <code>{withWholeOptions(command)}</code>
       </button>
       <span role="status" class="met">
         {isDone && <Sign text="✓ " />}
@@ -62,6 +62,11 @@ function Suggestion({ command, isDone }: { command: string; isDone: boolean }) {
       </span>
     </div>
   );
+}
+
+/** A browser would break a line after the hyphens of `--topic`, and a student would type a blank there. */
+function withWholeOptions(command: string) {
+  return command.split(/(--[\w.-]+)/).map((part, index) => (index % 2 === 0 ? part : <span key={index}>{part}</span>));
 }
 
 export function CourseTerminal({ session }: { session: Session }) {
