@@ -74,18 +74,19 @@ function partitionLines(truth: Truth, partition: number, at: number): string[] {
   return lines;
 }
 
-/** Each process shows its next timer. That of a producer is shown only if no other timer expires before it. */
+/** Each process shows its next timer. That of a producer is shown only while all timers are those of producers. */
 function timerLines({ timers = [], clients }: Film, at: number): string[] {
   const running = timers.filter(({ since, until }) => since <= at && at < (until ?? Infinity));
+  const isOfProducer = ({ process }: { process: string }) =>
+    clients.some(({ name, kind }) => name === process && kind === "producer");
   const next = (some: typeof timers) =>
     some.reduce((first, timer) => (timer.deadline < first.deadline ? timer : first));
 
   return [...new Set(running.map(({ process }) => process))].flatMap((process) => {
     const timer = next(running.filter((it) => it.process === process));
-    const isProducer = clients.some(({ name, kind }) => name === process && kind === "producer");
-    if (isProducer && timer !== next(running)) return [];
+    if (isOfProducer(timer) && !running.every(isOfProducer)) return [];
     const seconds = Math.max(0, Math.ceil((timer.deadline - at) / 1e6));
-    return `timers: ${process} ${timer.kind} ${isProducer ? "timeout " : ""}${seconds} s`;
+    return `timers: ${process} ${timer.kind} ${isOfProducer(timer) ? "timeout " : ""}${seconds} s`;
   });
 }
 
@@ -95,7 +96,7 @@ function offsetsLines({ offsets_partitions: changes = [], nodes }: Film, at: num
     nodes
       .filter(({ id }) => replicas.includes(id))
       .map(({ id, name }) => {
-        const duty = id === leader ? "★ coordinator" : "has a copy";
+        const duty = id === leader ? "★ coordinator" : "has the commits";
         return `offsets-topic: __consumer_offsets-${number} on ${name} ${duty}${isr.includes(id) ? ", framed" : ""}`;
       }),
   );
