@@ -13,7 +13,12 @@ interface Text {
 /** Runs in the browser. A text that wraps has an entry for each line. */
 function visibleLines(): Text[] {
   // A phone scrolls down. Nothing else does.
-  const screen = { left: 0, top: 0, right: innerWidth, bottom: innerWidth < innerHeight ? Infinity : innerHeight };
+  const screen = {
+    left: 0,
+    top: -scrollY,
+    right: innerWidth,
+    bottom: innerWidth < innerHeight ? Infinity : innerHeight,
+  };
   const clipOf = (element: Element | null): Text["clip"] => {
     if (element === null || element === document.body) return screen;
     const outer = clipOf(element.parentElement);
@@ -66,7 +71,8 @@ function isCutOff({ box, clip }: Text): boolean {
 
 /** Returns the texts that overlap another, are cut off, or have a smaller font than `minPixels`. */
 export async function flawsOfLayout(page: Page, minPixels: number): Promise<string[]> {
-  await page.evaluate(() => scrollTo(0, 0));
+  // On a phone, the footer floats above the page until that is scrolled to its end.
+  await page.evaluate(() => scrollTo(0, innerWidth < innerHeight ? document.documentElement.scrollHeight : 0));
   const lines = await page.evaluate(visibleLines);
 
   return lines.flatMap((line, index) => [

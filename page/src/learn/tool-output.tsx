@@ -6,6 +6,8 @@ import { shorten } from "../cluster/text.ts";
 const MIN_COLUMNS = 3;
 /** A longer cell, such as a member's id, is shortened unless it is highlighted. */
 const MAX_CELL_LENGTH = 14;
+/** The same outside a table, where a field may fill a line of a projector. */
+const MAX_FIELD_LENGTH = 100;
 
 interface Field {
   readonly text: string;
@@ -22,7 +24,7 @@ export function ToolOutput({ lines, patterns }: { lines: readonly string[]; patt
       {blocksOf(lines, patterns).map(([head, ...rows], index) =>
         rows.length === 0 ? (
           <p key={index} class="fields">
-            {head.map((field, column) => fieldOf(field, column))}
+            {head.map((field, column) => fieldOf(field, column, MAX_FIELD_LENGTH))}
           </p>
         ) : (
           <table key={index}>
