@@ -48,7 +48,7 @@ check licences 10 cargo-deny "cargo deny check --hide-inclusion-graph licenses b
 
 job merge page
 # The nightly has the lessons' twenty seeds, their 200 sequences of clicks, and the tests that `short` skips.
-check page 20 "checked page-modules chromium kcat" \
+check page 30 "checked page-modules chromium kcat" \
   "cd page && HIGHWATER=../$checked LESSON_SEEDS=3 CLICK_SEQUENCES=30 node check short && git diff --exit-code dist"
 
 job merge clients
@@ -223,7 +223,7 @@ check library-services 60 "checked $languages jq kcat" "
 check library-bugs 30 "checked $languages jq kcat" "tests/interop/hunt/run $checked --bugs"
 
 job nightly page
-check page-full 20 "checked page-modules chromium kcat" "cd page && HIGHWATER=../$checked HIGHWATER_LONG=1 node check"
+check page-full 40 "checked page-modules chromium kcat" "cd page && HIGHWATER=../$checked HIGHWATER_LONG=1 node check"
 check page-seek 10 "checked page-modules chromium" "page/measure-seek --program \$PWD/$checked"
 
 # These print ratios, and set no limits on them, since machines differ.

@@ -111,6 +111,14 @@ impl Enclosing<'_> {
             return is_meant.then(|| self.advice(entry)).flatten();
         }
 
+        // `partition` is a key of `send`. In a step without a verb, it more likely stands for `cut`.
+        if self.lacks_verb() && entry.value.span == error.span && !error.span.is_empty() {
+            let verb = self.synonym(entry).filter(|field| verb_words().any(|verb| verb == field.name));
+            if verb.is_some() {
+                return verb.map(did_you_mean);
+            }
+        }
+
         if let Some(scope) = ConfigScope::of(self.object.id).filter(|_| entry.key == "config") {
             let is_meant = |it: &&Entry| it.key_span == error.span && !error.span.is_empty();
             return self.advice_in_config(scope, entry.value.entries().iter().find(is_meant)?);
@@ -329,4 +337,24 @@ fn setting_of_others(entry: &Entry) -> Option<String> {
 /// The value is left out, since it may be a password.
 fn config_example(setting: &str) -> String {
     format!("\"config\": {{ \"{setting}\": … }}")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn partition_stands_for_cut_only_in_a_step_without_a_verb() {
+        for (step, is_cut) in [
+            (r#"{ "partition": ["broker-1"] }"#, true),
+            (r#"{ "networkPartition": {} }"#, true),
+            (r#"{ "send": "A", "partition": "first" }"#, false),
+        ] {
+            let text = format!(r#"{{ "cluster": {{ "brokers": 3 }}, "steps": [{step}] }}"#);
+            let Err(crate::LoadError::Invalid { diagnostic, .. }) = crate::parse("a.json".as_ref(), text)
+            else {
+                panic!("{step} is accepted");
+            };
+            let help = diagnostic.help.unwrap_or_default();
+            assert_eq!(help.contains(r#"did you mean "cut"?"#), is_cut, "{step}: {help}");
+        }
+    }
 }
