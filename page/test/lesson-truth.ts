@@ -133,6 +133,9 @@ export class Truth {
       leader >= 0 && !this.logOf(message.partition, leader, when).log.some((entry) => entry.name === name);
     const wasAppended = this.records.some((record) => this.film.texts?.[record.value] === name && record.at <= at);
 
+    // With acks=0, a message may never reach a log. It is lost without any election, by the film's end at the latest.
+    if (!wasAppended && at >= this.film.end) return true;
+
     // A leader's own disk can lose a message, which stays lost after that leader's term.
     const termEnd = terms.find((term) => term.at > message.answered && term.leader !== leaderThen)?.at ?? Infinity;
     if (wasAppended && termEnd <= at && lacksIt(leaderThen, termEnd)) return true;
