@@ -99,7 +99,8 @@ function describeColumn(scene: Tag, heading: Tag): string[] {
   const isSole = String(scene.props.class).includes("cv-sole");
   const replicas = select(scene, "cv-broker").flatMap((row) => {
     const [replica] = inColumn(row, "cv-replica");
-    const note = textOf(select(row, "cv-note")[0]);
+    // A hold follows a status only where the name has room for both.
+    const note = textOf(select(row, "cv-note")[0]).replace(", ❚❚ held", "");
     if (replica === undefined)
       return headingsOf(scene).length > 1 ? [] : `  ${row.props["data-broker"]}: | ${note || "no replica"} | log`;
 
