@@ -67,7 +67,7 @@ impl Lab {
             return Ok(());
         }
         self.play_written(json!({ "link": { "from": name, "to": others, "default": true } }))?;
-        // What is on its way would still take its time, and everything else would queue behind it.
+        // Frames in flight would keep their delay, and later frames would queue behind them.
         self.play_written(json!({ "reset": { "between": [[name], others] } }))
     }
 

@@ -40,7 +40,7 @@ pub enum StudentWork {
     Session(Value),
 }
 
-/// What a student has done after the set-up of a task.
+/// A student's steps after the set-up of a task.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Attempt {
     /// As in a scenario file.

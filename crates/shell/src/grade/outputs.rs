@@ -1,4 +1,4 @@
-//! What the student's tools have printed, for the goals that ask for an output.
+//! The output of the student's tools, for the goals that ask for an output.
 
 use scenario::{Command, Pattern, Target};
 use sim::runner::ScenarioRunner;

@@ -35,7 +35,7 @@ pub struct GoalResult {
 pub struct InvariantResult {
     pub label: String,
     pub holds: bool,
-    /// What has broken it.
+    /// The state that has broken the invariant.
     pub found: String,
 }
 

@@ -13,7 +13,7 @@ use crate::cli::input::{FileKind, purpose};
 
 /// A hand-in for the whole course has some tens of kilobytes.
 const MAX_FILE_BYTES: u64 = 8_000_000;
-/// What archivers and file managers add to a folder, besides hidden files.
+/// The entries that archivers and file managers add to a folder, besides hidden files.
 const SYSTEM_FILES: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];
 
 #[derive(Default)]

@@ -163,19 +163,17 @@ impl FrameCapture {
         let known =
             found.and_then(|found| state.in_flight.drain(..=found).next_back()).map(|(index, _)| index);
         let index = known.unwrap_or_else(|| {
-            let (api, is_response, connection) = (-1, !end.is_acceptor(), end.connection());
-            let (sent, taken, cause, port) = (at, None, None, 0);
             let captured = CapturedFrame {
-                sent,
-                taken,
+                sent: at,
+                taken: None,
                 from,
                 to: proc,
-                api,
-                is_response,
+                api: -1,
+                is_response: !end.is_acceptor(),
                 bytes,
-                cause,
-                connection,
-                port,
+                cause: None,
+                connection: end.connection(),
+                port: 0,
             };
             self.push(captured, Rope::new)
         });

@@ -1,4 +1,4 @@
-//! What a lesson or a session shows of the inside of its cluster: timers, waits, held requests, and what is on disk.
+//! Records the timers, waits, held requests and flushed offsets of a lesson or a session.
 //!
 //! No event reports these, so they are sampled: soon after each fact, a few times in each second, and at each stop.
 //! Other films do without them.

@@ -22,7 +22,7 @@ const OUTPUT_KEYS: [&str; 3] = ["prints", "prints_error", "lacks"];
 #[derive(Clone, Debug)]
 pub struct Task {
     pub start: TabStart,
-    /// What the student may do, besides sending messages and letting time pass.
+    /// The actions that the task allows, besides sending messages and letting time pass.
     pub controls: Vec<Control>,
     /// The largest number of faults that the student may cause.
     pub max_faults: Option<u32>,
