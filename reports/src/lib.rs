@@ -48,8 +48,8 @@ pub use invariant::{
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
 pub use program::{
-    Crash, DeliveryReport, FinalState, InputOutcome, Outcomes, PlaceRole, ProgramReport, ProgramWarning,
-    ResultContent,
+    Crash, DeliveryReport, FinalState, InputOutcome, InputTimes, Outcomes, PlaceRole, ProgramReport,
+    ProgramWarning, ResultContent,
 };
 pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;

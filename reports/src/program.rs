@@ -145,6 +145,20 @@ pub struct InputOutcome {
     pub partition: Option<i32>,
     /// Its results in each place of `to` that has any, unless one of them also belongs to another input.
     pub contents: BTreeMap<String, Vec<ResultContent>>,
+    pub times: InputTimes,
+}
+
+/// The stages of an input that it has reached, in milliseconds since the start of the simulated world.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct InputTimes {
+    /// For a record, this is by its producer's clock.
+    pub sent_ms: Option<u64>,
+    pub fetched_ms: Option<u64>,
+    /// The first and the last result, in any place. The lines of a command have no time.
+    pub first_result_ms: Option<u64>,
+    pub last_result_ms: Option<u64>,
+    /// The first commit beyond it, provided that commits never go back, or the response to a request.
+    pub committed_ms: Option<u64>,
 }
 
 /// The fields of one result, each with its name and its value. A name is repeated for each element of a list.

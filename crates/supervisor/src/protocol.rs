@@ -228,6 +228,18 @@ pub struct Slice {
     pub processor_nanos: u64,
     /// One line for each system call, if [`Launch::trace`] is set.
     pub trace: Vec<String>,
+    /// The uses of files that an earlier run has changed, each with the absolute path. They must not influence a run.
+    pub leftovers: Vec<(String, FileAccess)>,
+}
+
+/// A use of an existing file. Of several, the greatest tells what the file is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FileAccess {
+    /// The program has learned that it exists.
+    Lookup,
+    /// It was opened to be replaced or extended.
+    Write,
+    Read,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -102,6 +102,8 @@ pub struct RunOptions {
     pub recordings: Vec<Recording>,
     /// Lowers the scenario's limit of virtual time.
     pub time_limit: Option<Duration>,
+    /// Stops a program that still makes progress this long after the last step. See [`Outcome::is_cut_off`].
+    pub catch_up_cutoff: Option<wire::sans_io::Nanos>,
     /// Continues after steps and final expectations that do not hold.
     pub ignore_failed_expectations: bool,
     /// Makes chaos draw only faults that Apache Kafka's nodes can have, although the nodes are Highwater's.
@@ -146,6 +148,8 @@ pub struct Outcome {
     pub node_logs: Vec<(String, String)>,
     /// The requests and writes of programs, if [`RunOptions::census`] is set.
     pub census: Vec<CensusEntry>,
+    /// True if [`RunOptions::catch_up_cutoff`] has stopped a program. The run then shows its speed, but has no verdict.
+    pub is_cut_off: bool,
     /// The times at which each program was started, in seconds.
     pub starts: std::collections::BTreeMap<String, Vec<f64>>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
@@ -327,6 +331,7 @@ fn outcome(
         trace,
         traced_calls,
         census: census::entries(&world, scenario, runner.observer.origin),
+        is_cut_off: runner.is_cut_off,
         starts: census::starts(&runner.observer, scenario),
         origin: runner.observer.origin,
         findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),

@@ -103,6 +103,8 @@ pub struct ScenarioRunner {
     /// The expectation that has not come true in time, if it has ended the run.
     pub(super) late_expectation: Option<Box<LateExpectation>>,
     pub(super) takes_census: bool,
+    pub(super) catch_up_cutoff: Option<Nanos>,
+    pub(super) is_cut_off: bool,
     pub(super) expects_intercepts: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
@@ -200,6 +202,8 @@ impl ScenarioRunner {
             explained: None,
             late_expectation: None,
             takes_census: false,
+            catch_up_cutoff: None,
+            is_cut_off: false,
             expects_intercepts: false,
             seed,
             rng: derive(seed, "steps"),
@@ -231,6 +235,7 @@ impl ScenarioRunner {
         runner.draws_for_kafka = options.draws_for_kafka || runner.scenario.distribution().is_some();
         runner.invariants.add_closures(&options.invariants);
         runner.takes_census = options.census;
+        runner.catch_up_cutoff = options.catch_up_cutoff;
         runner.expects_intercepts = options.expects_intercepts;
         runner.snapshots.stacks_at = options.stacks_at;
         runner.ignore_failed_expectations = options.ignore_failed_expectations;

@@ -127,6 +127,7 @@ impl Release {
                 supervisor: context.supervisor.clone(),
                 working_dir: dir.to_owned(),
                 env: Vec::new(),
+                leftovers: Default::default(),
             }),
             java_options: jars.java_options(),
             log_level: None,

@@ -100,6 +100,7 @@ pub struct Wait {
     /// The time at which the results commands were last asked for, and the interval until the next time.
     commands: (SimTime, Nanos),
     wants_results: bool,
+    cutoff: Option<Nanos>,
 }
 
 impl Wait {
@@ -115,7 +116,17 @@ impl Wait {
             version: (0, healed),
             commands: (healed, Nanos::ZERO),
             wants_results: false,
+            cutoff: None,
         }
+    }
+
+    /// Ends the wait for a program that still makes progress this long after the end of the faults.
+    pub fn with_cutoff(self, cutoff: Option<Nanos>) -> Wait {
+        Wait { cutoff, ..self }
+    }
+
+    pub fn is_cut_off(&self) -> bool {
+        self.cutoff.is_some_and(|cutoff| self.last_progress() >= self.healed + cutoff)
     }
 
     /// Returns whether the last poll has asked for a run of the program's results commands.
@@ -169,7 +180,7 @@ impl Wait {
                 .then_some(Ending::ClusterUnavailable);
         };
         let crashes = journal.runs.iter().filter_map(|run| run.end).filter(|end| end.at.time > available);
-        if crashes.count() >= MAX_CRASHES * journal.latest.len() {
+        if crashes.count() >= MAX_CRASHES * journal.latest.len() || self.is_cut_off() {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
         let start =

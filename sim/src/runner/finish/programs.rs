@@ -120,7 +120,8 @@ impl ScenarioRunner {
         let awaited = loop {
             let awaited = programs.iter().filter_map(|&(index, (client, program))| {
                 let from = program.delivery.as_ref()?.input_topics().collect();
-                let wait = Wait::new(env.now(), self.time_to_recover(program));
+                let wait =
+                    Wait::new(env.now(), self.time_to_recover(program)).with_cutoff(self.catch_up_cutoff);
                 Some(Awaited { index, client, from, wait, last: None })
             });
             let mut awaited: Vec<Awaited<'_>> = awaited.collect();
@@ -141,6 +142,7 @@ impl ScenarioRunner {
             }
         };
         let have_caught_up = awaited.iter().all(|it| matches!(it.last, Some((Ending::CaughtUp, _))));
+        self.is_cut_off |= !have_caught_up && awaited.iter().any(|it| it.wait.is_cut_off());
         for Awaited { index, client, last, .. } in awaited {
             let Some((verdicts, (ending, situation))) = self.observer.verdicts.as_mut().zip(last) else {
                 continue;

@@ -18,7 +18,11 @@ impl Kernel {
             SYS_gettid => value(call.thread),
             SYS_getpid => value(call.process),
             SYS_getppid => value(self.processes[&call.process].parent),
-            SYS_read | SYS_readv | SYS_dup if is_real_file() => Ok(Outcome::Pass),
+            SYS_read | SYS_readv if is_real_file() => {
+                self.note_read(call);
+                Ok(Outcome::Pass)
+            }
+            SYS_dup if is_real_file() => Ok(Outcome::Pass),
             SYS_close if is_real_file() => {
                 self.process(call.process).listings.remove(&call.int(0));
                 Ok(Outcome::Pass)

@@ -43,6 +43,9 @@ impl Kernel {
             _ => (call.int(0), call.args[1], call.int(2), call.args[4]),
         };
         let file = self.metadata(call, directory, path, flags)?;
+        if path != 0 && self.may_be_leftover(&file) {
+            self.note_lookup(call, usize::from(!matches!(call.number, SYS_stat | SYS_lstat)));
+        }
         let (user, group) = self.processes[&call.process].identity.visible_owner(file.uid(), file.gid());
         let (time, links) = match self.temp_dirs.name_of(&file) {
             // Other processes of the host change the real directory. One link means that their number is unknown.

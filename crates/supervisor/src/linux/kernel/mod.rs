@@ -20,6 +20,7 @@ mod inotify;
 mod interfaces;
 mod io;
 mod ipc;
+mod leftovers;
 mod metadata;
 mod node_files;
 mod passed_files;
@@ -126,6 +127,7 @@ pub struct Kernel {
     files: Files,
     ipc: ipc::Ipc,
     temp_dirs: temp_dirs::TempDirs,
+    leftovers: leftovers::Leftovers,
     /// The real seconds and nanoseconds at which the instance's directory was created.
     real_start: (i64, i64),
     hosts: String,
@@ -176,6 +178,7 @@ impl Kernel {
             files: Files::default(),
             ipc: ipc::Ipc::default(),
             temp_dirs: temp_dirs::TempDirs::new(&launch.working_dir),
+            leftovers: leftovers::Leftovers::default(),
             real_start,
             hosts: String::new(),
             next_id: FIRST_ID,

@@ -133,20 +133,25 @@ pub fn reachable_path(call: &Call, directory: i32, name: &[u8], target: Target) 
     }
 }
 
-/// Whether a call would open a named pipe, through which the program could exchange data with the real machine.
-fn opens_named_pipe(call: &Call, position: usize, flags: i32, target: &Target) -> bool {
+/// Returns the real file whose content a call would open, if it exists, and the supervisor's name for it.
+fn opened_file(call: &Call, position: usize, flags: i32, target: &Target) -> Option<(PathBuf, fs::Metadata)> {
     if flags & (O_PATH | O_DIRECTORY) != 0 {
-        return false;
+        return None;
     }
     let name = match target {
         Target::Unchanged => call.memory.read_path(call.args[position]).unwrap_or_default(),
         Target::Path(path) => path.as_os_str().as_bytes().to_vec(),
-        Target::Content(_) | Target::Descriptor(_) | Target::Random => return false,
+        Target::Content(_) | Target::Descriptor(_) | Target::Random => return None,
     };
     let path = reachable_path(call, directory_of(call, position), &name, Target::Unchanged);
+    let file = path.metadata().ok()?;
+    Some((path, file))
+}
 
+/// Whether a file is a named pipe, through which the program could exchange data with the real machine.
+fn is_named_pipe(path: &Path, file: &fs::Metadata) -> bool {
     // A link to /dev/stdout leads the supervisor to a pipe of its own. Such a pipe has no name to resolve.
-    path.metadata().is_ok_and(|file| file.file_type().is_fifo()) && path.canonicalize().is_ok()
+    file.file_type().is_fifo() && path.canonicalize().is_ok()
 }
 
 impl Kernel {
@@ -159,13 +164,22 @@ impl Kernel {
         if matches!(call.number, SYS_readlink | SYS_readlinkat) {
             return self.readlink(call, positions[0]);
         }
+        if matches!(call.number, SYS_access | SYS_faccessat | SYS_faccessat2) {
+            self.note_lookup(call, positions[0]);
+        }
+
         let open_flags = open_flags(call);
         // The files of generated content must stay open until the call has ended.
         let (mut args, mut generated) = (call.args, Vec::new());
         for (slot, &position) in positions.iter().enumerate() {
             let target = self.target(call, position)?;
-            if open_flags.is_some_and(|flags| opens_named_pipe(call, position, flags, &target)) {
-                return self.unsupported("a named pipe", EPERM);
+            if let Some(flags) = open_flags
+                && let Some((path, file)) = opened_file(call, position, flags, &target)
+            {
+                if is_named_pipe(&path, &file) {
+                    return self.unsupported("a named pipe", EPERM);
+                }
+                self.note_open(&path, &file, flags);
             }
             match (target, open_flags) {
                 (Target::Path(path), _) => args[position] = place(call, slot, &path)?,

@@ -19,9 +19,10 @@ mod usual;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::{DeliveryReport, InputOutcome, Outcomes};
+use reports::{DeliveryReport, InputOutcome, InputTimes, Outcomes};
 use scenario::program::Delivery;
 use wire::TopicPartition;
+use world::time::WALL_EPOCH_MS;
 
 use super::case::{Case, ProgramFinding};
 use super::catch_up::Ending;
@@ -203,13 +204,26 @@ impl<'a> Case<'a> {
 
     fn input_outcome(&self, input: &Input<'_>, results: &Results<'_>) -> InputOutcome {
         let readers: BTreeSet<_> = self.fetches(input).iter().map(|fetch| self.who(fetch.run)).collect();
+        let outcome = self.outcome(results, input.message, &input.partition.topic);
+
+        let created = self.log.get(&input.partition, input.offset).and_then(|record| record.create_time());
+        let commits = &self.journal.input.partition(input.index).commits;
+        let commit = commits.get(commits.partition_point(|commit| commit.offset <= input.offset));
+        let times = InputTimes {
+            sent_ms: created.and_then(|wall| u64::try_from(wall.saturating_sub(WALL_EPOCH_MS)).ok()),
+            fetched_ms: self.fetches(input).first().map(|fetch| fetch.at.millis()),
+            committed_ms: commit.map(|commit| commit.act.at.millis()),
+            ..outcome.times
+        };
+
         InputOutcome {
+            times,
             readers: readers.len(),
             partition: Some(input.partition.partition),
             is_fetched: self.fetched(input).is_some(),
             is_committed: self.journal.committed(input.index) > Some(input.offset)
                 || self.journal.is_settled(input.index, input.offset),
-            ..self.outcome(results, input.message, &input.partition.topic)
+            ..outcome
         }
     }
 

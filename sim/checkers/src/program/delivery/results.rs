@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use reports::{InputOutcome, PlaceRole};
+use reports::{InputOutcome, InputTimes, PlaceRole};
 use scenario::program::{Counts, Delivery, Sink};
 
 use super::traces::Medium;
@@ -261,7 +261,18 @@ impl<'a> Case<'a> {
         let contents = contents.map(|(place, trace)| {
             ((*place).clone(), self.shared.contents.of(trace.results.iter().map(|result| result.fingerprint)))
         });
+        let made = used.iter().flat_map(|(_, trace)| &trace.results).filter_map(|result| result.at);
+        let request = self.journal.requests.all.get(&message);
+        let times = InputTimes {
+            sent_ms: request.map(|request| request.sent.at.millis()),
+            fetched_ms: request.map(|request| request.sent.at.millis()),
+            first_result_ms: made.clone().min().map(Stamp::millis),
+            last_result_ms: made.max().map(Stamp::millis),
+            committed_ms: request.map(|request| request.last_act().at.millis()),
+        };
+
         InputOutcome {
+            times,
             partition: None,
             contents: contents.filter(|(_, contents)| !contents.is_empty()).collect(),
             producer: self.names.producer(message).to_owned(),

@@ -58,6 +58,12 @@ pub struct Stamp {
     pub time: SimTime,
 }
 
+impl Stamp {
+    pub fn millis(self) -> u64 {
+        self.time.0 / 1_000_000
+    }
+}
+
 /// An index into [`Journal::runs`].
 pub type RunId = usize;
 

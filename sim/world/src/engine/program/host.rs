@@ -6,6 +6,7 @@ use supervisor::protocol::SupervisorCommand;
 use wire::sorted::SortedMap;
 
 use super::ProgramSpec;
+use super::leftovers::LeftoverFiles;
 
 /// The only argument with which the `highwater` executable becomes a supervisor process.
 pub const SUPERVISE_ARGUMENT: &str = "supervise";
@@ -88,6 +89,8 @@ pub struct ProgramHost {
     pub working_dir: PathBuf,
     /// The caller's variables that locate executables and libraries, such as `PATH` and `PYTHONPATH`.
     pub env: Vec<(String, String)>,
+    /// Filled by all runs on this host.
+    pub leftovers: LeftoverFiles,
 }
 
 impl ProgramHost {
@@ -100,6 +103,7 @@ impl ProgramHost {
             .filter_map(|name| Some(((*name).to_owned(), absolute_paths(&value(name)?))));
         let versions = VERSION_VARIABLES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?)));
         ProgramHost {
+            leftovers: LeftoverFiles::default(),
             supervisor: SupervisorCommand {
                 executable: highwater.to_owned(),
                 args: vec![SUPERVISE_ARGUMENT.into()],

@@ -16,6 +16,7 @@ mod dir_image;
 pub mod function;
 mod host;
 mod inspection;
+pub mod leftovers;
 pub mod node;
 mod node_disk;
 mod sockets;
@@ -371,6 +372,12 @@ impl World {
         program.wake_at = slice.deadline.map(|at| SimTime(at).max(program.slice_end));
         program.outputs = slice.outputs;
         let result = program.count_busy_time(now);
+        if !slice.leftovers.is_empty() {
+            let files = program.spec.host().leftovers.clone();
+            for (path, access) in slice.leftovers {
+                files.add(&self.procs[p as usize].name, path.into(), access);
+            }
+        }
         self.count_writes(p, slice.writes);
         self.procs[p as usize].processor_nanos += slice.processor_nanos;
         if let Some(calls) = &mut self.traced_calls {
