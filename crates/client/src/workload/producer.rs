@@ -325,7 +325,7 @@ impl ProducerClient {
             partition: self.spec.partition,
             timestamp: now.wall_ms,
             key: encoded.as_ref().ok().and_then(|(key, _)| key.as_deref()),
-            value: encoded.as_ref().ok().map(|(_, value)| &value[..]),
+            value: encoded.as_ref().ok().filter(|_| !template.tombstones).map(|(_, value)| &value[..]),
             headers: &headers,
             message,
         };

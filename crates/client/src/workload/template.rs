@@ -176,6 +176,8 @@ pub struct RecordTemplate {
     pub headers: Vec<(String, Template)>,
     /// Used in turn. Without any, the value is the message's name.
     pub values: Vec<Template>,
+    /// If true, each record has a null value.
+    pub tombstones: bool,
     /// The number of keys `k0`, `k1`, …; 0 for none.
     pub keys: u64,
     /// The `{number}` of message 0.

@@ -323,6 +323,7 @@ impl SourceInput {
             key: key.filter(|key| !key.text().is_empty()),
             headers: scope.headers(&args.header)?,
             values: values.iter().map(|value| Template::new(value)).collect(),
+            tombstones: false,
             first: 0,
             key_encoder: encoder("--key-format", key_format, key_schema)?,
             value_encoder: encoder("--value-format", value_format, value_schema)?,

@@ -61,6 +61,7 @@ pub enum Request {
     /// With KIP-848, the session timeout is the broker's.
     Join {
         group: Arc<str>,
+        instance_id: Option<Arc<str>>,
         topics: Vec<Arc<str>>,
         session_timeout_ms: Option<i32>,
         max_poll_interval_ms: i32,
@@ -285,6 +286,7 @@ impl Decoder {
             AnyRequest::LeaveGroup(request) => Request::Leave((*request.group_id).into()),
             AnyRequest::JoinGroup(request) => Request::Join {
                 group: (*request.group_id).into(),
+                instance_id: request.group_instance_id.as_deref().map(Arc::from),
                 topics: subscribed_topics(&request),
                 session_timeout_ms: Some(request.session_timeout_ms),
                 max_poll_interval_ms: request.rebalance_timeout_ms,
@@ -298,6 +300,7 @@ impl Decoder {
                         .flatten()
                         .map(|it| Arc::from(&**it))
                         .collect(),
+                    instance_id: request.instance_id.as_deref().map(Arc::from),
                     session_timeout_ms: None,
                     max_poll_interval_ms: request.rebalance_timeout_ms,
                 },

@@ -20,6 +20,8 @@ use crate::history::Message;
 #[derive(Clone, Debug, Default)]
 pub struct MessageNames {
     producers: Vec<String>,
+    /// The producers of tombstones. Their messages are no inputs, so their names are never found.
+    tombstones: Vec<String>,
     templates: Option<Arc<TemplateIds>>,
     /// By topic.
     result_ids: BTreeMap<String, ResultId>,
@@ -54,7 +56,9 @@ impl MessageNames {
 
     pub fn of(scenario: &Scenario) -> MessageNames {
         let mut names = MessageNames::new(scenario.producer_names());
-        names.templates = TemplateIds::new(scenario.producer_ids()).map(Arc::new);
+        let ids = scenario.producer_ids();
+        names.tombstones = ids.iter().filter(|it| it.template.tombstones).map(|it| it.name.clone()).collect();
+        names.templates = TemplateIds::new(ids).map(Arc::new);
         for delivery in scenario.programs().flat_map(|(_, program)| &program.delivery) {
             let topics = delivery
                 .to
@@ -189,7 +193,7 @@ impl MessageNames {
         let candidates = (0u32..).zip(&self.producers).filter_map(|(client, producer)| {
             let start = dash.checked_sub(producer.len())?;
             let name = &field.bytes[start..dash];
-            if !name.eq_ignore_ascii_case(producer.as_bytes()) {
+            if !name.eq_ignore_ascii_case(producer.as_bytes()) || self.tombstones.contains(producer) {
                 return None;
             }
             let mut ends = (dash + 2..=dash + 1 + digits).rev().take(MAX_DIGITS);

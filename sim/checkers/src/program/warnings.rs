@@ -10,7 +10,7 @@ use wire::sans_io::Nanos;
 use super::STOP_GRACE;
 use super::case::{Case, times};
 use super::delivery::Medium;
-use super::journal::{Answer, Commit, JumpReason, PartitionId, Stamp};
+use super::journal::{Answer, Commit, ExclusiveId, JumpReason, PartitionId, SharedId, Stamp, quotation};
 use super::log::Fate;
 
 /// The number of occurrences from which something is no coincidence.
@@ -39,6 +39,7 @@ impl Case<'_> {
             ("weak-acks", self.weak_acks().filter(|_| may_lose)),
             ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
             ("not-sent-again", self.not_sent_again().filter(|_| may_lose && only_produces)),
+            ("shared-id", self.shared_id()),
             ("poll-interval", self.poll_interval()),
             ("ignores-sigterm", self.ignores_sigterm()),
             ("not-running", (abandoned > 0).then(not_running)),
@@ -243,6 +244,21 @@ impl Case<'_> {
             self.who(attempt.act.run),
             attempt.partition,
             self.time(attempt.act.at)
+        ))
+    }
+
+    fn shared_id(&self) -> Option<String> {
+        let SharedId { id, claim, other } = self.journal.fencing.first_shared.as_ref()?;
+        let (setting, value) = match id {
+            ExclusiveId::Transactional(id) => ("transactional.id", id),
+            ExclusiveId::GroupInstance { instance, .. } => ("group.instance.id", instance),
+        };
+        Some(format!(
+            "{} claimed the {setting} \"{}\" at {}, while {} was using it. Instances with the same id fence each other, so give each its own.",
+            self.who(claim.run),
+            quotation(value.as_bytes()),
+            self.time(claim.at),
+            self.who(*other)
         ))
     }
 

@@ -125,6 +125,7 @@ const PRODUCER: Schema = Schema::Object(&Object {
              `100`.",
         ),
         value_templates::VALUE,
+        templates::TOMBSTONES,
         templates::KEY,
         templates::HEADERS,
         templates::FIRST,

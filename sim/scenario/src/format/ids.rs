@@ -256,7 +256,8 @@ fn ids_of(client: &Client, clients: &[Client], limit: crate::Duration) -> Vec<Pr
     let is_asked_for = !named.is_empty() || fed().any(|delivery| delivery.result_id.is_some());
     let has_uuid = template.parts().any(|part| part.has(&Placeholder::Uuid));
     let counts_numbers = is_asked_for || template.first > 0;
-    let mut ids = if counts_numbers || has_uuid { InputId::find(&template, &named) } else { Vec::new() };
+    let has_ids = (counts_numbers || has_uuid) && !template.tombstones;
+    let mut ids = if has_ids { InputId::find(&template, &named) } else { Vec::new() };
     ids.iter_mut().for_each(|ids| ids.retain(|id| counts_numbers || !id.is_number()));
     let most = ((rate * limit.0 as f64 / 1e9 + 1.0) as u64).min(count.unwrap_or(u64::MAX)).min(MAX_NUMBERS);
     let length = if ids.iter().flatten().any(InputId::is_number) { most } else { 0 };

@@ -16,6 +16,12 @@ use crate::syntax::tree::Tree;
 
 pub(super) const KEY: Field =
     opt("key", Schema::Text, "A template for each key. Default: the keys that `keys` gives.");
+pub(super) const TOMBSTONES: Field = opt(
+    "tombstones",
+    Schema::Bool,
+    "If true, each message has a key and a null value. A program needs no result for such a message. \
+     Default: `false`.",
+);
 pub(super) const HEADERS: Field = opt("headers", CONFIG, "A template for each header, by the header's name.");
 pub(super) const FIRST: Field = opt(
     "first",
@@ -140,7 +146,9 @@ pub fn check_header_name(name: &str) -> Result<(), String> {
 pub(super) fn parse(name: &str, producer: &Tree) -> Result<Option<RecordTemplate>, Diagnostic> {
     let keys =
         ["value", "key", "headers", "first", "key_format", "value_format", "key_schema", "value_schema"];
-    let Some(given) = keys.into_iter().find(|key| producer.field(key).is_some()) else { return Ok(None) };
+    let tombstones = producer.field("tombstones").and_then(Tree::boolean).unwrap_or(false);
+    let given = keys.into_iter().find(|key| producer.field(key).is_some());
+    let Some(given) = given.or(tombstones.then_some("tombstones")) else { return Ok(None) };
     if let Some(size) = producer.field("size") {
         return Err(size
             .error(format!("a producer with \"{given}\" cannot have a size"))
@@ -151,6 +159,7 @@ pub(super) fn parse(name: &str, producer: &Tree) -> Result<Option<RecordTemplate
         key: producer.optional("key", key)?,
         headers: producer.optional("headers", headers)?.unwrap_or_default(),
         values: producer.optional("value", value_templates::parse)?.unwrap_or_default(),
+        tombstones,
         keys: producer.optional("keys", read::integer)?.unwrap_or(0),
         first: producer.optional("first", read::integer)?.unwrap_or(0),
         key_encoder: producer.optional("key_format", encoder)?.flatten(),
@@ -181,11 +190,16 @@ fn headers(tree: &Tree) -> Result<Vec<(String, Template)>, Diagnostic> {
 fn check_unused(template: &RecordTemplate, producer: &Tree) -> Result<(), Diagnostic> {
     let has_number = template.parts().any(|part| part.has(&Placeholder::Number));
     let uses_keys = template.key.as_ref().map(|key| key.has(&Placeholder::Key));
+    let lacks_key = uses_keys.is_none() && template.keys == 0;
     let rules = [
         ("first", !has_number, "\"first\" has no effect, since no template has {number}"),
         ("keys", uses_keys == Some(false), "\"keys\" has no effect, since \"key\" lacks {key}"),
         ("key", uses_keys == Some(true) && template.keys == 0, "{key} in a key needs \"keys\""),
-        ("key_format", uses_keys.is_none() && template.keys == 0, "\"key_format\" needs a \"key\""),
+        ("key_format", lacks_key, "\"key_format\" needs a \"key\""),
+        ("tombstones", template.tombstones && lacks_key, "tombstones need \"key\" or \"keys\""),
+        ("value", template.tombstones, "a tombstone has no value; remove \"value\""),
+        ("value_format", template.tombstones, "a tombstone has no value; remove \"value_format\""),
+        ("value_schema", template.tombstones, "a tombstone has no value; remove \"value_schema\""),
     ];
     for (key, is_broken, problem) in rules {
         if let Some(tree) = producer.field(key).filter(|_| is_broken) {

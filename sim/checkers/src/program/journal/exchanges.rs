@@ -10,6 +10,7 @@ use super::input::{self, Commit, PartitionId};
 use super::output::{self, Transaction};
 use super::traffic::{RequestId, SentFetch, Traffic};
 use super::{Act, Exchange, Journal, MAX_REPEATS, Shared, Stamp, quotation};
+use crate::program::concerns::Concern;
 use crate::program::frames::{self, Header, Request, Response};
 use crate::program::share_frames::ShareRequest;
 
@@ -95,10 +96,14 @@ impl Journal {
         frame: &Rope,
     ) {
         let Some((header, request)) = shared.decoder.request(frame) else { return };
+        self.fencing.on_request(&self.runs, act, &request);
         if self.delivery.is_some()
             && self.stopped_at.is_none()
             && let Some(scope) = shared.decoder.scope(header, frame)
         {
+            if let [Concern::Transaction(id)] = &scope.concerns[..] {
+                self.fencing.on_transaction(&self.runs, act, id);
+            }
             self.runs[act.run].last_requests.on_request(act.at, (conn, broker), header, scope);
         }
         let awaits = match request {
@@ -168,7 +173,7 @@ impl Journal {
                 let transaction = self.output.on_end_request(act, &transactional_id, commit);
                 Awaits::EndTxn { transaction, commit }
             }
-            Request::Join { group, topics, session_timeout_ms, max_poll_interval_ms } => {
+            Request::Join { group, topics, session_timeout_ms, max_poll_interval_ms, .. } => {
                 shared.effects.traffic.push(Traffic::Joining { group: group.clone(), topics });
                 self.on_join(act, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
                 Awaits::Assignment(group)

@@ -5,6 +5,7 @@
 
 mod exchanges;
 mod external;
+mod fencing;
 mod input;
 mod last_requests;
 mod output;
@@ -37,6 +38,7 @@ use super::needs::Needs;
 use crate::history::Message;
 use exchanges::OpenRequest;
 use external::External;
+pub use fencing::{ExclusiveId, Fencing, SharedId};
 pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 pub use last_requests::{LastRequest, LastRequests, RequestEnd};
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
@@ -261,6 +263,7 @@ pub struct Journal {
     pub input: Input,
     pub output: Output,
     pub reads: Reads,
+    pub fencing: Fencing,
     pub share_groups: BTreeSet<Arc<str>>,
     pub requests: Requests,
     /// The results of commands and stubs, by the index of the sink.
@@ -298,6 +301,7 @@ impl Journal {
             runs: Vec::new(),
             latest: SortedMap::new(),
             poll_timeouts: None,
+            fencing: Fencing::default(),
             last_activity: SimTime::ZERO,
             last_errors: [None; 2],
             stopped_at: None,
