@@ -13,6 +13,10 @@ pub const RETRIABLE_CRASH_WARNING: &str = "crash-under-retriable-faults";
 /// The rules of an audit's findings, and of the differences between its cluster and the real one.
 pub const AUDIT_FINDING: &str = "audit";
 pub const DIFFERENCE_WARNING: &str = "difference";
+/// The warning about a part of the real cluster that an audit has not read.
+pub const UNREAD_WARNING: &str = "not-read";
+/// The warning about an entry for an accepted finding that no longer occurs.
+pub const UNUSED_ENTRY_WARNING: &str = "unused-entry";
 /// The warning about something in a folder that a sweep has left out.
 pub const SKIPPED_WARNING: &str = "skipped";
 /// The rule of a `sometimes` invariant that no run of a sweep has reached.
@@ -51,14 +55,20 @@ pub enum Outcome {
     Failed(Vec<Failure>),
     /// Passed, with a warning. Its `rule` is the warning's name.
     Warned(Failure),
+    /// Passed, because the team has accepted this failure or warning.
+    Accepted {
+        remark: Failure,
+        reason: String,
+    },
 }
 
 impl Outcome {
-    /// Returns the failures or the warning, with the word that GitHub and SARIF have for their level.
+    /// Returns the failures or the warning, with the word that SARIF has for their level.
     pub(crate) fn remarks(&self) -> (&'static str, &[Failure]) {
         match self {
             Outcome::Failed(failures) => ("error", failures),
             Outcome::Warned(warning) => ("warning", std::slice::from_ref(warning)),
+            Outcome::Accepted { remark, .. } => ("note", std::slice::from_ref(remark)),
             Outcome::Passed | Outcome::Skipped(_) => ("note", &[]),
         }
     }

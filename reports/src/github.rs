@@ -11,6 +11,7 @@ pub fn annotations(suite: &Suite) -> String {
     let mut lines = String::new();
     for case in &suite.cases {
         let (level, failures) = case.outcome.remarks();
+        let level = if level == "note" { "notice" } else { level };
         for failure in failures {
             let file = escape_property(&failure.file_in(suite).replace(std::path::MAIN_SEPARATOR, "/"));
             let title = escape_property(&failure.message);

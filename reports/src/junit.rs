@@ -42,7 +42,7 @@ fn suite(suite: &Suite) -> String {
 fn child_tag(outcome: &Outcome) -> Option<&'static str> {
     match outcome {
         Outcome::Passed => None,
-        Outcome::Warned(_) => Some("system-out"),
+        Outcome::Warned(_) | Outcome::Accepted { .. } => Some("system-out"),
         Outcome::Skipped(_) => Some("skipped"),
         Outcome::Failed(failures) if failures.iter().any(|f| f.error) => Some("error"),
         Outcome::Failed(_) => Some("failure"),
@@ -55,7 +55,9 @@ fn case(suite: &Suite, case: &Case) -> String {
     let tag = child_tag(&case.outcome).unwrap_or_default();
     let child = match &case.outcome {
         Outcome::Passed => return start + "/>\n",
-        Outcome::Warned(warning) => format!("<{tag}>{}</{tag}>", escape(&warning.text())),
+        Outcome::Warned(remark) | Outcome::Accepted { remark, .. } => {
+            format!("<{tag}>{}</{tag}>", escape(&remark.text()))
+        }
         Outcome::Skipped(reason) => format!("<{tag} message={}/>", attribute(reason)),
         Outcome::Failed(failures) => {
             let summary =

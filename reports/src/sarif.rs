@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::Verdict;
 use crate::ci::{
     AUDIT_FINDING, CRASH_WARNING, DIFFERENCE_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING,
-    SKIPPED_WARNING, Suite, UNREACHED_INVARIANT,
+    SKIPPED_WARNING, Suite, UNREACHED_INVARIANT, UNREAD_WARNING, UNUSED_ENTRY_WARNING,
 };
 use crate::plain::sanitize;
 
@@ -21,7 +21,12 @@ pub fn document(suites: &[Suite], version: &str) -> Value {
         let (level, remarks) = case.outcome.remarks();
         for remark in remarks {
             rules.insert(remark.rule.as_str(), rule(&remark.rule, &case.outcome));
-            results.push(result(suite, level, remark));
+            let mut result = result(suite, level, remark);
+            if let Outcome::Accepted { reason, .. } = &case.outcome {
+                result["suppressions"] =
+                    json!([{ "kind": "external", "status": "accepted", "justification": sanitize(reason) }]);
+            }
+            results.push(result);
         }
     }
     let rules: Vec<Value> = rules.into_values().collect();
@@ -51,7 +56,15 @@ fn rule(id: &str, outcome: &Outcome) -> Value {
             "A program has crashed, and recovered".to_owned(),
             "The run passed. With --fail-on-crash, a crash under retriable faults fails a test.",
         ),
-        (Outcome::Warned(_), _) if id == DIFFERENCE_WARNING => (
+        _ if id == UNREAD_WARNING => (
+            "Part of the audited cluster was not read".to_owned(),
+            "The verdict does not cover it. Audit the rendered files or the running cluster.",
+        ),
+        _ if id == UNUSED_ENTRY_WARNING => (
+            "An accepted finding or difference no longer occurs".to_owned(),
+            "Remove its entry, so that it cannot return unnoticed.",
+        ),
+        (Outcome::Warned(_) | Outcome::Accepted { .. }, _) if id == DIFFERENCE_WARNING => (
             "The audited cluster differs from the real one".to_owned(),
             "The verdict holds only if this makes no difference. Import the cluster, and correct the scenario.",
         ),

@@ -44,7 +44,7 @@ pub use format::acls::Authorization;
 pub use format::addresses::advertise;
 pub use format::attack::Attack;
 pub use format::builtin;
-pub use format::caveats::Caveat;
+pub use format::caveats::{Caveat, ClusterFact};
 pub use format::chapter;
 pub use format::clusters::{ClusterId, ClusterLink, Placement};
 pub use format::condition::{self, Condition, MirrorSubject, SUBJECTS, Subject};

@@ -4,6 +4,7 @@
 //! independent, so [`sweep::pool`] spreads them over threads without changing a result. Start reading at [`sweep`].
 
 // Each module imports only those of earlier groups.
+pub mod accepted_file;
 pub mod what_if;
 
 mod trial;

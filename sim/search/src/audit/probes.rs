@@ -67,7 +67,7 @@ impl DefaultTopic {
                 config: Default::default(),
             },
             is_auto_created: creates && automatic == replicas,
-            defect: (replicas > brokers).then_some(Caveat { text, file: None, line: None }),
+            defect: (replicas > brokers).then_some(Caveat { text, ..Caveat::default() }),
         })
     }
 
