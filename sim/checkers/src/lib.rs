@@ -9,6 +9,7 @@
 
 // Each module imports only those of earlier groups.
 pub mod authorization;
+mod diagnosis;
 mod exemption_kind;
 pub mod handling;
 pub mod history;
@@ -32,6 +33,7 @@ pub mod quorum;
 
 pub mod suite;
 
+pub use diagnosis::ProgramDiagnosis;
 pub use exemption_kind::ExemptionKind;
 pub use scenario::Checker;
 pub use violation::{Cause, Detail, Observation, Subject, Violation};

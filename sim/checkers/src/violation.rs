@@ -9,6 +9,7 @@ use wire::TopicPartition;
 use world::SimTime;
 
 use crate::Checker;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::exemption_kind::ExemptionKind;
 use crate::handling::Handling;
 use crate::history::Message;
@@ -126,6 +127,7 @@ pub enum Detail {
     /// A finding that a program's frames show. It comes with its explanation.
     Program {
         mistake: Mistake,
+        diagnoses: Box<[ProgramDiagnosis]>,
         /// The description without the advice.
         summary: String,
         /// Only a finding of a delivery about one message has it.

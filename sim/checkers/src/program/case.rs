@@ -6,6 +6,7 @@ use super::ClusterEvidence;
 use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Shared, Stamp};
 use super::log::{FinalLog, Placement, SendId, sends};
 use super::names::MessageNames;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::evidence::Exemption;
 use crate::handling::Handling;
 use crate::mistake::Mistake;
@@ -35,12 +36,13 @@ pub struct Explanation {
     pub mistake: Mistake,
     /// Sentences that state only what the journal shows.
     pub facts: String,
+    pub diagnoses: Vec<ProgramDiagnosis>,
     pub exemption: Option<Exemption>,
 }
 
 impl Mistake {
     pub(super) fn because(self, facts: String) -> Explanation {
-        Explanation { mistake: self, facts, exemption: None }
+        Explanation { mistake: self, facts, diagnoses: Vec::new(), exemption: None }
     }
 }
 
@@ -49,13 +51,23 @@ impl Explanation {
         Explanation { exemption, ..self }
     }
 
+    pub(crate) fn diagnosed(mut self, diagnoses: impl IntoIterator<Item = ProgramDiagnosis>) -> Explanation {
+        self.diagnoses.extend(diagnoses);
+        self
+    }
+
     /// Returns the finding whose first sentence is `headline`.
     pub fn finding(self, checker: Checker, subject: Subject, headline: &str) -> ProgramFinding {
         let summary = format!("{headline} {}", self.facts).trim_end().to_owned();
         let text =
             self.mistake.advice().map_or_else(|| summary.clone(), |advice| format!("{summary} {advice}"));
         let violation = Observation::new(checker, text)
-            .with(Detail::Program { mistake: self.mistake, summary, handling: None })
+            .with(Detail::Program {
+                mistake: self.mistake,
+                diagnoses: self.diagnoses.into(),
+                summary,
+                handling: None,
+            })
             .on(subject);
         ProgramFinding { violation, exemption: self.exemption, count: 1 }
     }

@@ -6,6 +6,7 @@ use super::results::{Assessment, Place, Results};
 use super::traces::Medium;
 use super::{Input, Trace};
 use crate::Checker;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::handling::Handling;
 use crate::history::Message;
 use crate::mistake::Mistake;
@@ -36,9 +37,11 @@ impl<'a> Case<'a> {
         let is_sent = !gap.trace.sends.is_empty() || !gap.trace.relayed.is_empty();
         // A program with a database may have done a part of its work there.
         let is_all_visible = self.journal.external.is_empty() && !self.journal.uses_programs;
+        let mut diagnosis = None;
         let mut headline = match (is_nowhere && gap.place.role == PlaceRole::Results, is_sent) {
             (true, true) => format!("The result for {name} is lost."),
             (true, false) if is_all_visible && gap.trace.medium.is_own_act() => {
+                diagnosis = Some(ProgramDiagnosis::NeverProcessed);
                 format!("{name} was never processed.")
             }
             _ => format!("{name} {}.", self.shortfall(results, assessment)),
@@ -48,7 +51,8 @@ impl<'a> Case<'a> {
         }
         let explanation = (self.explain_relayed(input, &gap))
             .or_else(|| self.explain_retried(results, assessment, &gap))
-            .unwrap_or_else(|| self.adapt_to_share_group(input, self.explain_missing(input, &gap)));
+            .unwrap_or_else(|| self.adapt_to_share_group(input, self.explain_missing(input, &gap)))
+            .diagnosed(diagnosis);
         explanation.finding(Checker::MissingResult, self.subject(), &headline).add_with(findings, &|| {
             Handling { is_partial: !is_nowhere, ..self.input_handling(input, &assessment.traces, None) }
         });

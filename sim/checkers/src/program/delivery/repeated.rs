@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::results::Assessment;
 use super::{Input, Judgement, Medium, Outcome, Results, Trace, Traces};
 use crate::Checker;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::evidence::Exemption;
 use crate::history::Message;
 use crate::mistake::Mistake;
@@ -375,6 +376,7 @@ impl<'a> Case<'a> {
             if mistake == Mistake::Unknown {
                 let library = self.library(again.run);
                 facts += &format!(" Unless the program chose that position, the cause may be {library}.");
+                return mistake.because(facts).diagnosed([ProgramDiagnosis::RefetchedAfterCommit]);
             }
             return mistake.because(facts).allowed_by(loss);
         }

@@ -5,6 +5,7 @@ use wire::{ApiKey, TopicPartition};
 use world::SimTime;
 
 use super::Input;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation};
 use crate::program::concerns::Concern;
@@ -27,11 +28,17 @@ impl<'a> Case<'a> {
     ) -> Explanation {
         let requests = self.telling_requests(run, input);
         let mut facts: String = requests.iter().map(|last| self.last_request_facts(run, *last)).collect();
-        facts.extend(self.lacking_assignment(run, input));
+        let mut diagnoses =
+            Vec::from_iter(requests.iter().map(|(_, last)| ProgramDiagnosis::LastRequest(last.api)));
+        if let Some(sentence) = self.lacking_assignment(run, input) {
+            facts += &sentence;
+            diagnoses.push(ProgramDiagnosis::UnassignedPartition);
+        }
+
         let Some(until) =
             until.filter(|until| self.journal.runs[run].end.is_none_or(|end| end.at.time >= *until))
         else {
-            return Mistake::Unknown.because(facts);
+            return Mistake::Unknown.because(facts).diagnosed(diagnoses);
         };
         let library = self.library(run);
         // Programs have no call for this request, with which a library checks its position after a change of leader.
@@ -47,7 +54,8 @@ impl<'a> Case<'a> {
                 " It has checked its position with {count} OffsetForLeaderEpoch requests since {}, without fetching from that partition, so the likely cause is {library}.",
                 self.time(*since)
             );
-            return Mistake::Unknown.because(facts);
+            diagnoses.push(ProgramDiagnosis::PositionCheckLoop);
+            return Mistake::Unknown.because(facts).diagnosed(diagnoses);
         }
         let Some((_, dropped)) = requests.iter().find(|last| self.is_dropped(run, input, **last, until))
         else {
@@ -57,13 +65,15 @@ impl<'a> Case<'a> {
                 facts += &format!(
                     " The requests do not show whether the cause is in the program or in {library}."
                 );
+                diagnoses.push(ProgramDiagnosis::InconclusiveRequests);
             }
-            return Mistake::Unknown.because(facts);
+            return Mistake::Unknown.because(facts).diagnosed(diagnoses);
         };
         let api = dropped.api;
         facts +=
             &format!(" That {api} request could be retried and never was, so the likely cause is {library}.");
-        Mistake::NotRetried.because(facts)
+        diagnoses.push(ProgramDiagnosis::NotRetried(api));
+        Mistake::NotRetried.because(facts).diagnosed(diagnoses)
     }
 
     /// Explains why a program has fetched nothing at all, if one of its requests has failed.

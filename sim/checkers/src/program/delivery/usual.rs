@@ -6,6 +6,7 @@ use scenario::program::ExpectedField;
 use super::results::Assessment;
 use super::{Results, Status};
 use crate::Checker;
+use crate::diagnosis::ProgramDiagnosis;
 use crate::handling::Handling;
 use crate::history::Message;
 use crate::mistake::{MORE_TIME, Mistake};
@@ -62,7 +63,9 @@ impl Case<'_> {
         );
         let made = trace.results.iter().filter_map(|result| result.at).max();
         let facts = self.arrival_facts(input, made);
-        Some(Mistake::Unknown.because(facts).finding(Checker::WrongResult, self.subject(), &headline))
+        let name = self.shared.secrets.hide(&field.name).to_string();
+        let explanation = Mistake::Unknown.because(facts).diagnosed([ProgramDiagnosis::WrongField(name)]);
+        Some(explanation.finding(Checker::WrongResult, self.subject(), &headline))
     }
 
     fn wrong_route(&self, input: &Received<'_>, results: &Results<'_>) -> Option<ProgramFinding> {

@@ -434,6 +434,32 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
 ];
 
 #[test]
+fn a_finding_carries_its_diagnoses() {
+    use crate::ProgramDiagnosis::*;
+    use wire::ApiKey;
+
+    for (guarantee, script, diagnosis) in [
+        ("", "fetch 0 1; send 0; resume failed NOT_COORDINATOR", NotRetried(ApiKey::OffsetFetch)),
+        ("", "join; fetch 0 1; send 0; assign-nothing", UnassignedPartition),
+        ("", "fetch 0 2; send 0; commit 2; kill; start; resume 2", NeverProcessed),
+        ("most", "fetch 0 1; commit 1; send 0", LastRequest(ApiKey::Fetch)),
+        ("most", "fetch 0 1; commit 1; send 0", InconclusiveRequests),
+        (
+            "exactly",
+            "fetch 0 2; send 0; send 1; commit 2; kill; start; fetch 0 2; send 0",
+            RefetchedAfterCommit,
+        ),
+    ] {
+        for verdict in verdicts(guarantee, script) {
+            let Detail::Program { diagnoses, .. } = &verdict.findings[0].violation.detail else {
+                panic!("{script}")
+            };
+            assert!(diagnoses.contains(&diagnosis), "{script}: {diagnoses:?}");
+        }
+    }
+}
+
+#[test]
 fn each_mistake_is_explained_by_its_own_facts() {
     for (guarantee, script, checker, mistake, text) in MISTAKES {
         for verdict in verdicts(guarantee, script) {
