@@ -203,6 +203,21 @@ fn protobuf_keeps_the_order_of_maps_and_ids_of_zero() {
 }
 
 #[test]
+fn a_protobuf_integer_may_have_a_point_or_an_exponent() {
+    for kind in "int32 int64 uint32 uint64 sint32 sint64 fixed32 fixed64 sfixed32 sfixed64".split(' ') {
+        let schema = proto(&format!("syntax = \"proto3\"; message Blob {{ {kind} size = 1; }}"));
+        let bytes = |number: &str| encode(&schema, &format!("{{\"size\":{number}}}")).ok();
+
+        for (number, plain) in [("5.0", "5"), ("1e3", "1000"), ("\"1.5e1\"", "15"), ("-0.0", "0")] {
+            assert_eq!(bytes(number).unwrap(), bytes(plain).unwrap(), "{kind} {number}");
+        }
+        for number in ["5.5", "1e-1", "1e20", "1e300", "-9223372036854775809", "\"NaN\"", "\"Infinity\""] {
+            assert_eq!(bytes(number), None, "{kind} {number}");
+        }
+    }
+}
+
+#[test]
 fn a_mismatch_names_the_field() {
     let (avro, proto) = (avro(ORDER_AVSC), proto(ORDER_PROTO));
     for (schema, json, start) in [

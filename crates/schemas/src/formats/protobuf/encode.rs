@@ -143,27 +143,38 @@ fn scalar(kind: &Kind, value: &Value) -> Option<Vec<u8>> {
     let mut out = Vec::new();
     match kind {
         Kind::Bool => out.push(text.parse::<bool>().ok()?.into()),
-        Kind::Int32 => encode_varint(text.parse::<i32>().ok()? as u64, &mut out),
-        Kind::Int64 => encode_varint(text.parse::<i64>().ok()? as u64, &mut out),
-        Kind::Uint32 => encode_varint(text.parse::<u32>().ok()?.into(), &mut out),
-        Kind::Uint64 => encode_varint(text.parse().ok()?, &mut out),
-        Kind::Sint32 => write_zigzag(text.parse::<i32>().ok()?.into(), &mut out),
-        Kind::Sint64 => write_zigzag(text.parse().ok()?, &mut out),
-        Kind::Fixed32 => out.extend(text.parse::<u32>().ok()?.to_le_bytes()),
-        Kind::Fixed64 => out.extend(text.parse::<u64>().ok()?.to_le_bytes()),
-        Kind::Sfixed32 => out.extend(text.parse::<i32>().ok()?.to_le_bytes()),
-        Kind::Sfixed64 => out.extend(text.parse::<i64>().ok()?.to_le_bytes()),
+        Kind::Int32 => encode_varint(integer::<i32>(&text)? as u64, &mut out),
+        Kind::Int64 => encode_varint(integer::<i64>(&text)? as u64, &mut out),
+        Kind::Uint32 => encode_varint(integer::<u32>(&text)?.into(), &mut out),
+        Kind::Uint64 => encode_varint(integer(&text)?, &mut out),
+        Kind::Sint32 => write_zigzag(integer::<i32>(&text)?.into(), &mut out),
+        Kind::Sint64 => write_zigzag(integer(&text)?, &mut out),
+        Kind::Fixed32 => out.extend(integer::<u32>(&text)?.to_le_bytes()),
+        Kind::Fixed64 => out.extend(integer::<u64>(&text)?.to_le_bytes()),
+        Kind::Sfixed32 => out.extend(integer::<i32>(&text)?.to_le_bytes()),
+        Kind::Sfixed64 => out.extend(integer::<i64>(&text)?.to_le_bytes()),
         Kind::Float => out.extend(narrow(text.parse().ok()?)?.to_le_bytes()),
         Kind::Double => out.extend(text.parse::<f64>().ok()?.to_le_bytes()),
         Kind::String => out.extend(value.as_str()?.as_bytes()),
         Kind::Bytes => out = decode_base64(value.as_str()?)?,
         Kind::Enum(symbols) => {
             let named = symbols.get_value_by_name(&text).map(|symbol| symbol.number());
-            encode_varint(named.or_else(|| text.parse().ok())? as u64, &mut out);
+            encode_varint(named.or_else(|| integer(&text))? as u64, &mut out);
         }
         Kind::Message(_) => return None,
     }
     Some(out)
+}
+
+/// Parses an integer, which the JSON mapping also allows in forms such as `5.0` and `1e3`.
+fn integer<T: TryFrom<i128>>(text: &str) -> Option<T> {
+    // As in Protobuf for Python, those forms have the precision of a double.
+    let from_double = || {
+        let number: f64 = text.parse().ok()?;
+        // An integer just below the range of 64 bits has been rounded to its limit by the parser of JSON.
+        (number.fract() == 0.0 && number > i64::MIN as f64).then_some(number as i128)
+    };
+    T::try_from(text.parse::<i128>().ok().or_else(from_double)?).ok()
 }
 
 /// Converts an object with `@type` to the two fields of an `Any`.
