@@ -8,8 +8,10 @@ const MAX_WAITS: usize = 6;
 const MAX_NAMES: usize = 3;
 /// Kafka's Java clients put UUIDs into the names of their threads.
 const MAX_NAME_CHARS: usize = 42;
-/// The most stacks that are shown. Stacks without the program's own code only fill up to the second number.
-const MAX_STACKS: usize = 4;
+/// The stacks that are shown with their callers. A stuck thread can look like an idle one, so the others get a line each.
+const MAX_FULL_STACKS: usize = 6;
+const MAX_STACKS: usize = 40;
+/// Stacks that are neither blocked nor in the program's own code only fill up to this number.
 const MIN_STACKS: usize = 2;
 /// The most frames of one stack that are shown, besides those of the call in which it waits.
 const MAX_FRAMES: usize = 3;
@@ -71,7 +73,7 @@ pub struct Stack {
     pub thread: Option<i32>,
     /// The runtime's words, such as `chan receive`. It may be empty.
     pub state: String,
-    /// Whether the runtime says that it waits for a mutex, and not for work.
+    /// Whether it waits for a mutex or for room in a queue, and not for work.
     pub is_blocked: bool,
     /// The innermost frame is first.
     pub frames: Vec<StackFrame>,
@@ -156,15 +158,17 @@ impl ProcessSnapshot {
         let shown: usize = groups.iter().map(Vec::len).sum();
         let mut lines =
             vec![format!("  Its stacks ({shown} of {}), innermost call first:", self.stacks.len())];
-        for group in groups {
+        for (position, group) in groups.iter().enumerate() {
             let names = names(group.iter().map(|stack| stack.name.as_str()).collect());
             let state = &group[0].state;
-            lines.push(if state.is_empty() {
-                format!("    {names}")
-            } else {
-                format!("    {names} [{state}]")
-            });
-            lines.extend(group[0].telling_frames().iter().map(|frame| format!("      {frame}")));
+            let heading = if state.is_empty() { names } else { format!("{names} [{state}]") };
+
+            if position < MAX_FULL_STACKS {
+                lines.push(format!("    {heading}"));
+                lines.extend(group[0].telling_frames().iter().map(|frame| format!("      {frame}")));
+            } else if let Some(frame) = group[0].frames.iter().min_by_key(|frame| frame.owner) {
+                lines.push(format!("    {heading}: {}", frame.text));
+            }
         }
         lines
     }
@@ -180,7 +184,7 @@ impl ProcessSnapshot {
             (!stack.is_blocked, stack.owner(), !is_locked, suspicion(wait_of(stack)))
         });
 
-        let mut groups = grouped(stacks, |stack| (&stack.state, stack.telling_frames()));
+        let mut groups = grouped(stacks, |stack| (stack.is_blocked, &stack.state, stack.telling_frames()));
         let is_telling = |stack: &Stack| stack.is_blocked || stack.owner() == CodeOwner::Program;
         let telling = groups.iter().filter(|group| is_telling(group[0])).count();
         let in_libraries = groups.iter().filter(|group| group[0].owner() != CodeOwner::Runtime).count();
@@ -281,6 +285,25 @@ mod tests {
             StackFrame { text: text.to_owned(), owner }
         };
         Stack { name: name.to_owned(), frames: frames.split(' ').map(frame).collect(), ..Stack::default() }
+    }
+
+    #[test]
+    fn idle_threads_displace_neither_a_blocked_one_nor_a_place_in_the_program() {
+        let mut stacks = Vec::from_iter((0..10).map(|place| stack("worker", &format!("r1 p{place} pmain"))));
+        stacks.push(Stack { is_blocked: true, ..stack("sender", "r1 l1") });
+        let snapshot = ProcessSnapshot {
+            process: "app".to_owned(),
+            at_seconds: 60.0,
+            occasion: Occasion::Stall,
+            last_error: None,
+            threads: Vec::new(),
+            stacks,
+            caveat: None,
+        };
+
+        let lines = snapshot.stack_lines();
+        assert_eq!(lines[1], "    sender");
+        assert_eq!(lines.last().unwrap(), "    worker: p9");
     }
 
     #[test]

@@ -12,12 +12,35 @@ const JAVA_LIBRARIES: &str = "akka. ch.qos. com.fasterxml. com.google. com.mysql
                               org.hibernate. org.jboss. org.postgresql. org.rocksdb. org.springframework. reactor. \
                               redis.clients.";
 
+/// Parts of the frames in which a thread waits for a lock, or for room in a queue. Its state is that of an idle thread.
+const JAVA_BLOCKING_CALLS: [&str; 7] = [
+    "Queue.put (",
+    "Deque.put",
+    "Lock.lock (",
+    "Lock.lockInterruptibly (",
+    "Semaphore.acquire",
+    "Queue.transfer (LinkedTransferQueue",
+    "BufferPool.allocate (",
+];
+const PYTHON_BLOCKING_CALLS: [&str; 4] =
+    ["put (queue.py:", "put (queues.py:", "acquire (locks.py:", "acquire (threading.py:"];
+/// Before Go 1.20, a goroutine has the same state at a mutex as at a `WaitGroup`.
+const GO_BLOCKING_CALLS: [&str; 2] = ["Mutex).Lock (", "Mutex).RLock ("];
+/// An idle goroutine receives or selects. One that sends has a value that nobody takes, such as an error of sarama.
+const GO_BLOCKED_STATES: [&str; 3] = ["Mutex", "chan send", "nil chan"];
+
 pub(crate) fn parse(language: Language, dump: &str) -> Vec<Stack> {
-    match language {
-        Language::Java => java(dump),
-        Language::Go => go(dump),
-        Language::Python => python(dump),
+    let (mut stacks, blocking_calls) = match language {
+        Language::Java => (java(dump), JAVA_BLOCKING_CALLS.as_slice()),
+        Language::Go => (go(dump), GO_BLOCKING_CALLS.as_slice()),
+        Language::Python => (python(dump), PYTHON_BLOCKING_CALLS.as_slice()),
+    };
+
+    let is_blocking = |frame: &StackFrame| blocking_calls.iter().any(|call| frame.text.contains(call));
+    for stack in &mut stacks {
+        stack.is_blocked |= stack.frames.iter().any(is_blocking);
     }
+    stacks
 }
 
 fn java(dump: &str) -> Vec<Stack> {
@@ -100,7 +123,7 @@ fn goroutine(line: &str) -> Option<Stack> {
     Some(Stack {
         name: format!("goroutine {number}"),
         state: state.to_owned(),
-        is_blocked: state.contains("Mutex"),
+        is_blocked: GO_BLOCKED_STATES.iter().any(|blocked| state.contains(blocked)),
         ..Stack::default()
     })
 }
@@ -259,6 +282,21 @@ Current thread 0x00007f (most recent call first):
             "Program work (<string>:2)",
         ];
         assert_eq!(summary(Language::Python, PYTHON), expected);
+    }
+
+    #[test]
+    fn a_wait_for_room_in_a_queue_is_blocked_and_a_wait_for_work_is_not() {
+        let go = "goroutine 9 [chan CALL]:\nsarama.returnError()\n\t/sarama@v1/a.go:1\n";
+        let java = "\"a\" nid=1\n\tat java.util.concurrent.ArrayBlockingQueue.CALL(A.java:1)\n";
+        let python = "Task \"a\" (most recent call first):\n  File \"/lib/python3/asyncio/queues.py\", line 1 in CALL\n";
+        for (language, dump, blocked, idle) in [
+            (Language::Go, go, "send", "receive"),
+            (Language::Java, java, "put", "take"),
+            (Language::Python, python, "put", "get"),
+        ] {
+            assert!(parse(language, &dump.replace("CALL", blocked))[0].is_blocked, "{dump}");
+            assert!(!parse(language, &dump.replace("CALL", idle))[0].is_blocked, "{dump}");
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 """Prints the stacks of all threads and asyncio tasks, in the format of Python's fatal errors. stacks.rs runs it."""
 
 import _thread
+import gc
 import posix
 import sys
 
@@ -45,8 +46,13 @@ def task_stack(task: "Any") -> str:
 
 def task_stacks() -> str:
     asyncio = sys.modules.get("asyncio")
-    loop = asyncio._get_running_loop() if asyncio else None
-    return "".join(sorted(task_stack(task) for task in asyncio.all_tasks(loop))) if asyncio and loop else ""
+    if not asyncio or not hasattr(asyncio, "Task"):
+        return ""
+
+    # asyncio.all_tasks() needs a loop, and nothing lists the loops of other threads.
+    gc.unfreeze()
+    tasks = [it for it in gc.get_objects() if issubclass(type(it), asyncio.Task)]
+    return "".join(sorted(task_stack(task) for task in tasks if not task.done()))
 
 
 unwritten = (thread_stacks() + task_stacks() + "End of the stacks\n").encode(errors="replace")
