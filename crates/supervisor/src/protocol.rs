@@ -334,7 +334,7 @@ pub enum Notice {
 pub enum Error {
     #[error(
         "programs run in the simulator only on Linux on x86-64; on Windows, use WSL, and elsewhere add --live to run them \
-         on real nodes in real time"
+         on real nodes in real time. An emulated amd64 container, as on a Mac with Rosetta or QEMU, is not enough"
     )]
     UnsupportedPlatform,
     #[error("cannot run \"{command}\": {reason}")]

@@ -18,6 +18,10 @@ use super::{Request, internal, sys};
 use crate::inspection::{StackDump, ThreadState};
 use crate::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
 
+/// Follows any failure of the supervisor's own start. Emulators hide themselves, and each fails at another call.
+const CONTAINERS: &str = "Docker's default seccomp profile is enough, but an emulated amd64 container, as on a Mac \
+                          with Rosetta or QEMU, has no usable ptrace with any options; use an x86-64 machine instead";
+
 #[derive(Debug)]
 pub struct Handle {
     /// `None` after the supervisor has ended.
@@ -42,7 +46,10 @@ impl Handle {
         let output = OwnedFd::from(process.stdin.take().expect("stdin is piped"));
         let channel = Some(Channel::new(File::from(input), File::from(output)));
         let mut handle = Handle { channel, process, _binding: binding };
-        handle.request::<()>(launch)?;
+        handle.request::<()>(launch).map_err(|error| match error {
+            Error::Internal { action, reason } => internal(&action, format!("{reason}. {CONTAINERS}")),
+            other => other,
+        })?;
         Ok(handle)
     }
 
