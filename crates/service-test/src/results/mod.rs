@@ -78,8 +78,12 @@ pub struct FaultCount {
 impl Results {
     pub fn add(&mut self, plan: &Plan, line: &RunSummary, record: RunRecord) {
         match (record.unfinished, record.accepted) {
-            (Some(reason), _) => drop(self.unfinished.insert(line.seed, reason)),
+            (Some(reason), _) => {
+                self.totals.add_time(line);
+                self.unfinished.insert(line.seed, reason);
+            }
             (None, Some(run)) => {
+                self.totals.add_time(line);
                 self.accepted_runs += 1;
                 for entry in &run.entries {
                     self.accepted.entry(*entry).or_insert_with(|| (line.seed, run.clone()));

@@ -186,7 +186,7 @@ impl SweepTotals {
         self.later_kafka_versions.extend(summary.later_kafka_versions.iter().cloned());
         self.states.merge(&summary.states);
         self.withheld.merge(&summary.withheld);
-        self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
+        self.add_time(summary);
         if let Some(counts) = &summary.counts {
             self.counts.add(counts);
             self.counted_runs += 1;
@@ -204,6 +204,11 @@ impl SweepTotals {
                 self.failing.pop_last();
             }
         }
+    }
+
+    /// Adds only the virtual time of a run, for one whose verdict does not count.
+    pub fn add_time(&mut self, summary: &RunSummary) {
+        self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
     }
 
     fn add_warnings(&mut self, summary: &RunSummary) {
