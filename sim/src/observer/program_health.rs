@@ -87,6 +87,8 @@ struct Health {
     last_error: LastError,
     /// The output up to the last crash.
     crash_output: Quote,
+    /// Whether the last incarnation has exited with 0 without being asked to stop.
+    has_finished: bool,
     /// The lines that said that something was not found, before the process had connected.
     not_found: VecDeque<String>,
     lines: u64,
@@ -324,6 +326,15 @@ impl ProgramHealth {
         self.processes.get(process).map(|health| health.output.quote()).unwrap_or_default()
     }
 
+    /// Returns sentences, after a full stop, that quote a service which has exited with 0. Many log why they cannot start,
+    /// and then shut down as usual, so their last line does not have the cause.
+    pub(crate) fn quote_early_exit(&self) -> Option<String> {
+        let mut services =
+            self.processes.iter().filter(|(_, health)| health.has_delivery && !health.is_producer);
+        let (name, health) = services.find(|(_, health)| health.has_finished)?;
+        Some(format!(". {name} exited by itself with 0{}", health.output.quote()))
+    }
+
     /// Returns the time and the lines of the last error that a process has printed since its start.
     pub(crate) fn last_error(&self, process: &str) -> Option<(SimTime, Vec<String>)> {
         self.processes.get(process)?.last_error.lines()
@@ -420,6 +431,7 @@ impl Health {
         match event {
             ProcEvent::Started { .. } => {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
+                self.has_finished = false;
                 self.output.restart();
                 self.last_errors = LastErrors::default();
                 self.last_error = LastError::default();
@@ -436,8 +448,8 @@ impl Health {
             | ProcEvent::Exited { .. } => {
                 self.asked_to_stop |= *event == ProcEvent::AskedToStop;
                 // The incarnation has outlived those that crashed, or has finished its work.
-                let has_finished = matches!(event, ProcEvent::Exited { .. }) && !self.asked_to_stop;
-                if life > self.longest_life || has_finished {
+                self.has_finished = matches!(event, ProcEvent::Exited { .. }) && !self.asked_to_stop;
+                if life > self.longest_life || self.has_finished {
                     (self.crashes, self.longest_life) = (0, Nanos::ZERO);
                 }
             }

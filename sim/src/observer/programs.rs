@@ -213,6 +213,11 @@ impl Observer {
         let first_new = self.checkers.findings.len();
         self.checkers.add_program_findings(at, verdict.findings);
         self.add_finding_entries(at, first_new);
-        verdict.problems
+
+        let mut problems = verdict.problems;
+        if let Some(first) = problems.first_mut() {
+            first.extend(self.programs.quote_early_exit());
+        }
+        problems
     }
 }

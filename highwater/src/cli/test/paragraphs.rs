@@ -97,9 +97,7 @@ impl Summary<'_> {
         let label = format!("CRASH{}, seed {seed}: ", circumstances(first));
         let saved = self.results.saved.get(seed).filter(|saved| saved.crashes.contains_key(&first.signature));
         let origin = saved.map_or_else(|| hanging("  faults: ", &first.faults), |saved| self.origin(saved));
-        // The lines of a crash are already chosen, and the first may be the library's reason.
-        let quoted: String = text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
-        hanging(&label, first_line(text)) + &quoted + &origin
+        with_whole_quote(&label, text) + &origin
     }
 
     pub fn failure(&self, group: &FailureGroup, saved: &[&SavedRun]) -> String {
@@ -128,7 +126,7 @@ impl Summary<'_> {
                 };
                 text += &format!("The saved failure {} {result}\n", path.display());
             }
-            text += &hanging(&label, &saved.reason);
+            text += &with_whole_quote(&label, &saved.reason);
             text.extend(saved.stall.iter().map(|line| format!("  {line}\n")));
             text.extend(saved.advice.iter().map(|advice| hanging("  ", advice)));
             text += &(self.origin(saved) + &self.next_steps(saved) + "\n");
@@ -217,6 +215,12 @@ fn first_line(text: &str) -> &str {
 fn first_sentence(text: &str) -> &str {
     let line = first_line(text);
     line.find(". ").map_or(line, |end| &line[..=end])
+}
+
+/// Like [`hanging`], but keeps all quoted lines. They are already chosen, and the first may name the cause.
+fn with_whole_quote(label: &str, text: &str) -> String {
+    let quoted: String = text.lines().skip(1).flat_map(|line| [line, "\n"]).collect();
+    hanging(label, first_line(text)) + &quoted
 }
 
 /// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.
