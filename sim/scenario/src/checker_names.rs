@@ -156,6 +156,9 @@ checkers! {
     WrongRoute = "wrong-route",
     /// A program with `"crashes": "fail"` has crashed.
     Crash = "program-crash",
+    /// Two instances of a program with `"shared_ids": "fail"` have used the same `transactional.id` or
+    /// `group.instance.id`.
+    SharedId = "shared-id",
     /// One of the scenario's own `invariants` is broken.
     Invariant = "invariant",
 }
@@ -196,7 +199,7 @@ impl Checker {
             | NoUncaughtException
             | CommittedMetadataNeverLost => Concern::Nodes,
             MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
-            | DifferentState | WrongResult | WrongRoute | Crash => Concern::Program,
+            | DifferentState | WrongResult | WrongRoute | Crash | SharedId => Concern::Program,
             Invariant => Concern::Invariant,
             _ => Concern::Partition,
         }

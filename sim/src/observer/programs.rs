@@ -198,6 +198,13 @@ impl Observer {
                 ));
             }
         }
+        for (client, _) in scenario.programs().filter(|(_, program)| program.fails_on_shared_id) {
+            let report = verdict.reports.get_mut(client.name.as_str());
+            if let Some(finding) = report.and_then(|it| ProgramFinding::take_shared_id(&client.name, it)) {
+                // It is the likely cause of any other finding.
+                verdict.findings.insert(0, finding);
+            }
+        }
         Some(verdict)
     }
 

@@ -71,6 +71,7 @@ impl ScenarioRunner {
             DifferentState => deliveries().any(|it| it.state.values().any(Option::is_some)),
             WrongResult => deliveries().any(|it| !it.fields.is_empty()),
             WrongRoute => deliveries().any(|it| !it.routes.is_empty()),
+            SharedId => programs().any(|it| it.fails_on_shared_id),
             Crash => programs().any(|it| it.fails_on_crash),
             Invariant => false,
         };

@@ -67,6 +67,7 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         ReorderedResult => format!("The results of {it} are out of order."),
         DifferentState => format!("The final state of {it} is not the expected one."),
         WrongResult => format!("{it} has made a result with a wrong value."),
+        SharedId => format!("The instances of {it} share an id, and fence each other."),
         WrongRoute => format!("{it} has not returned to the usual route of its inputs."),
         Crash => format!("{it} has crashed."),
         Invariant => format!("The invariant \"{it}\" is broken."),

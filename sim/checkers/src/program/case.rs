@@ -89,6 +89,14 @@ impl ProgramFinding {
         ProgramFinding { count: count.into(), ..finding }
     }
 
+    /// Takes the warning of a shared id out of a program's report, and returns it as a finding.
+    pub fn take_shared_id(program: &str, report: &mut reports::ProgramReport) -> Option<ProgramFinding> {
+        let position = report.warnings.iter().position(|it| it.name == Checker::SharedId.name())?;
+        let text = report.warnings.remove(position).text;
+        let subject = Subject::Program(program.to_owned());
+        Some(Mistake::Unknown.because(String::new()).finding(Checker::SharedId, subject, &text))
+    }
+
     pub fn mistake(&self) -> Mistake {
         match self.violation.detail {
             Detail::Program { mistake, .. } => mistake,

@@ -12,6 +12,7 @@ use super::case::{Case, times};
 use super::delivery::Medium;
 use super::journal::{Answer, Commit, ExclusiveId, JumpReason, PartitionId, SharedId, Stamp, quotation};
 use super::log::Fate;
+use crate::Checker;
 
 /// The number of occurrences from which something is no coincidence.
 const HABIT: usize = 3;
@@ -39,7 +40,7 @@ impl Case<'_> {
             ("weak-acks", self.weak_acks().filter(|_| may_lose)),
             ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
             ("not-sent-again", self.not_sent_again().filter(|_| may_lose && only_produces)),
-            ("shared-id", self.shared_id()),
+            (Checker::SharedId.name(), self.shared_id()),
             ("poll-interval", self.poll_interval()),
             ("ignores-sigterm", self.ignores_sigterm()),
             ("not-running", (abandoned > 0).then(not_running)),

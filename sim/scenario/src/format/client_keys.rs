@@ -322,6 +322,13 @@ const PROGRAM: Schema = Schema::Object(&Object {
              checked.",
         ),
         CRASHES,
+        opt(
+            "shared_ids",
+            Schema::Words(&["warn", "fail"]),
+            "Instances that use the same `transactional.id` or `group.instance.id` fence each other. With \
+             `\"warn\"`, that gives a warning. With `\"fail\"`, it is the violation `shared-id`. Default: \
+             `\"warn\"`.",
+        ),
     ],
 });
 

@@ -25,6 +25,8 @@ pub struct Program {
     pub delivery: Option<Delivery>,
     /// Whether a crash is a violation, and not only a warning.
     pub fails_on_crash: bool,
+    /// Whether instances that fence each other are a violation, and not only a warning.
+    pub fails_on_shared_id: bool,
     /// The names of the programs that are ready before this one starts.
     pub needs: Vec<String>,
     /// Further names of its host.

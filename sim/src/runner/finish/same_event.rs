@@ -75,6 +75,7 @@ fn accompanies(expected: Checker, other: Checker, has_same_subject: bool) -> boo
         AbortedRead | ReadCommitted | PrecommittedRead => &[AbortedRead, ReadCommitted, PrecommittedRead],
         PollSkip | IntPollSkip => &[PollSkip, IntPollSkip],
         NonmonotonicPoll | IntNonmonotonicPoll => &[NonmonotonicPoll, IntNonmonotonicPoll],
+        SharedId => &[Crash, NoProgress],
         Crash | NoProgress => &[Crash, NoProgress, DifferentState],
         DuplicateResult => &[ReorderedResult, DifferentState],
         MissingResult | AbortedInput | ReorderedResult | WrongResult => &[DifferentState],

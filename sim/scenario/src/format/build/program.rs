@@ -35,6 +35,7 @@ pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program,
         env: tree.optional("env", environment)?.unwrap_or_default(),
         delivery: tree.optional("delivery", delivery)?,
         fails_on_crash: tree.field("crashes").and_then(Tree::text) == Some("fail"),
+        fails_on_shared_id: tree.field("shared_ids").and_then(Tree::text) == Some("fail"),
         needs: strings(tree.field("needs")),
         aliases: strings(tree.field("aliases")),
         broker_addresses: tree
