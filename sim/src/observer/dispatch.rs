@@ -175,6 +175,11 @@ impl Observer {
             (SimEventKind::Node(event), Role::Node(_), Some(world)) => {
                 if !of_deleted_topic {
                     self.apply_metadata(at, world, proc, event);
+                    if let Event::LogCleaningBegan { partition, up_to: end }
+                    | Event::LogCleaned { partition, first_dirty: end, .. } = event
+                    {
+                        self.read_cleaned_keys(world, &process.name, partition, *end);
+                    }
                 }
                 self.collect_findings(at);
             }

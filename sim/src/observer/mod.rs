@@ -3,6 +3,7 @@
 //! [`ClusterState`] is what the metadata log has committed. Checkers, client statistics, timeline, film, EDN history and
 //! the recordings for explanations each implement `Subscriber`; `subscriber.rs` lists them. Nothing here changes the world.
 
+mod cleaned_keys;
 mod clients;
 mod cluster;
 mod coverage;

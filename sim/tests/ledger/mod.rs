@@ -321,3 +321,26 @@ fn no_last_step_hides_aborted_records_that_the_index_lacks() {
         assert_eq!(["G1a", "duplicate"].map(|name| count(&report, name) > 0), [is_found; 2]);
     }
 }
+
+#[test]
+fn a_message_that_a_command_has_replaced_is_compacted_and_not_lost() {
+    let options = "--property parse.key=true --property key.separator=: --property null.marker=NULL";
+    // The second pass of the cleaner removes the tombstone too.
+    for (line, removed) in [("ann:new", 1), ("ann:NULL", 2)] {
+        let mut replace = console_producer(0, options);
+        replace[0]["stdin"] = json!([line]);
+        let send = |name: &str, key: &str| json!([{ "send": name, "key": key }, { "wait": "4s" }]);
+        let steps =
+            [send("A", "ann"), replace, wait("2s"), send("B", "bob"), send("C", "cy"), send("D", "di")];
+
+        let mut document =
+            document(json!({ "shop": { "producer": { "topic": "orders", "count": 0 } } }), &steps);
+        document["cluster"]["config"]["log.cleaner.backoff.ms"] = json!(1000);
+        document["topics"][0]["config"] = json!({
+            "cleanup.policy": "compact", "segment.ms": 1000, "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 1000
+        });
+
+        let total = passes(&document).ledger.total();
+        assert_eq!((total.lost, total.removed[&Removal::Compaction]), (0, removed), "{line}");
+    }
+}

@@ -200,6 +200,8 @@ struct Partition {
     cleaned: i64,
     /// Below this offset, a leader may have replaced any record by one that it has truncated since, and no client has seen.
     replaced_blindly: i64,
+    /// The highest offset at which a cleaner has kept each key. Only this shows the keys of commands and programs.
+    kept_keys: BTreeMap<u64, i64>,
 }
 
 impl Partition {
@@ -214,6 +216,7 @@ impl Partition {
             start: 0,
             cleaned: 0,
             replaced_blindly: 0,
+            kept_keys: BTreeMap::new(),
         }
     }
 
@@ -403,6 +406,7 @@ impl History {
         partition.slots.forget_below(offset);
         partition.displaced = partition.displaced.split_off(&first_at(offset));
         partition.dropped = partition.dropped.split_off(&first_at(offset));
+        partition.kept_keys.retain(|_, kept| *kept >= offset);
     }
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
@@ -485,6 +489,12 @@ impl History {
         partition.cleaned = partition.cleaned.max(offset);
     }
 
+    /// Records that a cleaner has kept a record, which replaces the earlier ones with its key.
+    pub(crate) fn kept_by_cleaner(&mut self, at: PartitionIndex, key: &str, offset: i64) {
+        let highest = self.partitions[at.0].kept_keys.entry(key_templates::key_number(key)).or_insert(offset);
+        *highest = (*highest).max(offset);
+    }
+
     /// Returns the offset below which retention or compaction may have removed records.
     pub fn intact_from(&self, at: PartitionIndex) -> i64 {
         self.start(at).max(self.partitions[at.0].cleaned)
@@ -532,6 +542,13 @@ impl History {
         let known: BTreeMap<i64, Message> = self.records_in(at, 0..cleaned).collect();
         let records = known.into_iter().filter_map(|(offset, message)| Some((self.key(message)?, offset)));
         let mut replaced: Vec<i64> = records.filter_map(|(key, offset)| last.insert(key, offset)).collect();
+
+        let kept_keys = &self.partitions[at.0].kept_keys;
+        for (key, offset) in last {
+            if kept_keys.get(&key).is_some_and(|kept| (offset + 1..cleaned).contains(kept)) {
+                replaced.push(offset);
+            }
+        }
         replaced.sort_unstable();
         replaced
     }
@@ -574,6 +591,9 @@ impl History {
                 let highest = last.entry(key).or_insert(*offset);
                 *highest = (*highest).max(*offset);
             }
+        }
+        for (key, offset) in &partition.kept_keys {
+            last.entry(*key).and_modify(|highest| *highest = (*highest).max(*offset));
         }
         last
     }

@@ -134,6 +134,21 @@ fn missing_last_message_of_a_key_is_lost_despite_compaction() {
 }
 
 #[test]
+fn a_record_of_a_command_replaces_only_earlier_messages_with_its_key() {
+    let mut h = History::default();
+    h.keys(0, 3);
+    let t = h.partition("t", 0);
+    h.acked(t, 1, 0, 0..3);
+    h.cleaned(t, 6);
+    for (key, offset) in [("k1", 0), ("k0", 4), ("other", 5)] {
+        h.kept_by_cleaner(t, key, offset);
+    }
+
+    assert_eq!(missing(&h, t), [(2, m(1)), (3, m(2))]);
+    assert_eq!(h.replaced_below(t, 6), [1]);
+}
+
+#[test]
 fn message_deleted_by_retention_is_not_lost() {
     let mut h = History::default();
     let t = h.partition("t", 0);

@@ -34,7 +34,7 @@ impl Checkers {
         self.program_writes.contains_key(topic) && !self.has_simulated_writer(topic)
     }
 
-    fn has_simulated_writer(&self, topic: &str) -> bool {
+    pub(super) fn has_simulated_writer(&self, topic: &str) -> bool {
         self.settings.producers.iter().any(|producer| producer.topic == topic)
             || self.topology.copies_into(topic).next().is_some()
     }

@@ -7,14 +7,14 @@
 use std::ops::Range;
 
 use broker_core::event::BatchMark;
-use client::TopicEpoch;
+use client::{TopicEpoch, WholeRecord};
 use reports::ledger::Removal;
 use wire::TopicPartition;
 
 use super::{Checkers, Names};
 use crate::evidence::Exemption;
 use crate::history::PartitionIndex;
-use crate::ledger::{Entry, LogChange, Offsets, PresentTopic, Records, Removed, State};
+use crate::ledger::{Entry, LogChange, Offsets, PresentTopic, Records, Removed, State, WriterKind};
 use crate::replicas::RECENT_OFFSETS;
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
@@ -270,6 +270,22 @@ impl Checkers {
         }
         records.remove(TopicEpoch::UNKNOWN, model.leader_gap());
         records
+    }
+
+    /// Returns whether a record of a command or a program may replace a simulated client's message in a partition.
+    pub fn needs_cleaned_keys(&self, partition: &TopicPartition) -> bool {
+        let at = self.history.find(&partition.topic, partition.partition);
+        let Some(at) = at.filter(|at| self.ledger.book(*at).is_some()) else { return false };
+        [WriterKind::Tool, WriterKind::Program].into_iter().any(|kind| self.ledger.has_writer(at, kind))
+            && self.has_simulated_writer(&partition.topic)
+    }
+
+    /// Handles a record in the range that a cleaner compacts.
+    pub fn on_cleaned_record(&mut self, partition: &TopicPartition, record: &WholeRecord) {
+        // The keys of simulated clients are text.
+        let Ok(key) = std::str::from_utf8(&record.key) else { return };
+        let at = self.history.partition(&partition.topic, partition.partition);
+        self.history.kept_by_cleaner(at, key, record.offset);
     }
 
     /// Returns the records that the newest leader has replaced by later ones with their keys.
