@@ -106,6 +106,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::AcknowledgedBeforeResult => "acknowledged the input too early",
         Mistake::PartialResults => "made only some of its results",
         Mistake::CommitDespiteFault => "committed despite a fault of a dependency",
+        Mistake::Parked => "left the input in an undeclared topic",
         Mistake::DualWrite => "completed only one of two writes",
         Mistake::AnsweredBeforeResult => "accepted the request before its result was safe",
         Mistake::AcceptedDespiteFault => "accepted the request despite a fault of a dependency",

@@ -2,7 +2,7 @@
 
 use reports::PlaceRole;
 
-use super::results::{Assessment, Place, Results};
+use super::results::{Assessment, Place, Results, Status};
 use super::traces::Medium;
 use super::{Input, Trace};
 use crate::Checker;
@@ -12,6 +12,9 @@ use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::log::Fate;
+
+/// The number of a topic's first inputs that show what the program uses the topic for.
+const SAMPLED_INPUTS: usize = 16;
 
 /// The place that lacks a result for an input.
 pub(super) struct Gap<'r> {
@@ -46,10 +49,12 @@ impl<'a> Case<'a> {
             }
             _ => format!("{name} {}.", self.shortfall(results, assessment)),
         };
-        if is_sent && !(is_nowhere && gap.place.role == PlaceRole::Results) {
+        let parked = self.explain_parked(results, assessment, &gap);
+        if is_sent && parked.is_none() && !(is_nowhere && gap.place.role == PlaceRole::Results) {
             headline += &format!(" A record for {} is lost.", gap.place.name);
         }
-        let explanation = (self.explain_relayed(input, &gap))
+        let explanation = parked
+            .or_else(|| self.explain_relayed(input, &gap))
             .or_else(|| self.explain_retried(results, assessment, &gap))
             .unwrap_or_else(|| self.adapt_to_share_group(input, self.explain_missing(input, &gap)))
             .diagnosed(diagnosis);
@@ -95,6 +100,40 @@ impl<'a> Case<'a> {
         // A finding charges its mistake to the program with the delivery.
         let is_of_other = last.journal != self.index && explanation.mistake != Mistake::Cluster;
         Some(if is_of_other { Explanation { mistake: Mistake::Unknown, ..explanation } } else { explanation })
+    }
+
+    /// Explains an input that the program has written to an undeclared topic in place of its result. The frames cannot
+    /// show whether anything will ever read that topic, so the input still lacks its result.
+    pub(super) fn explain_parked(
+        &self,
+        results: &Results<'_>,
+        assessment: &Assessment,
+        gap: &Gap<'_>,
+    ) -> Option<Explanation> {
+        // The program had no reason to give up an input whose result was acknowledged.
+        if self.gone(&gap.trace.sends).is_some() {
+            return None;
+        }
+
+        // An audit log or a changelog also has the inputs that went well, and explains no loss. A few parked inputs
+        // may have got their results after a redelivery.
+        let is_for_failures = |topic: &str| {
+            let Some(written) = self.journal.output.durable.get(topic) else { return false };
+            let sample = || written.messages().take(SAMPLED_INPUTS);
+            let complete = sample().filter(|it| results.assess(*it, 1).status == Status::Complete);
+            2 * complete.count() < sample().count()
+        };
+        let (place, trace) = results.places.iter().zip(&assessment.traces).find(|(place, trace)| {
+            place.role == PlaceRole::Other && trace.count > 0 && is_for_failures(&place.name)
+        })?;
+
+        let sent = trace.results.iter().rev().find_map(|record| record.act)?;
+        Some(Mistake::Parked.because(format!(
+            "{} wrote it to {} at {}, which is declared neither for results nor for dead letters.",
+            self.who(sent.run),
+            place.name,
+            self.time(sent.at)
+        )))
     }
 
     /// Explains a gap in a topic that only another program writes, such as the relay of an outbox. A commit before

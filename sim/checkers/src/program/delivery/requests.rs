@@ -126,10 +126,12 @@ impl<'a> Case<'a> {
         let is_cause = |end: &End| Some(end.at) < self.journal.stopped_at && !is_overtaken;
         let end = self.end_soon_after(request.last_act()).filter(is_cause);
         let mut explanation = self
-            .explain_lost_record(request, &gap, end)
+            .explain_parked(results, assessment, &gap)
+            .or_else(|| self.explain_lost_record(request, &gap, end))
             .unwrap_or_else(|| self.explain_unsent_result(request, &gap, end));
         // Neither waiting nor checking would make two writes atomic.
-        let is_symptom = !matches!(explanation.mistake, Mistake::Cluster | Mistake::WeakAcks);
+        let is_symptom =
+            !matches!(explanation.mistake, Mistake::Cluster | Mistake::WeakAcks | Mistake::Parked);
         if handled.is_partial() && is_symptom && gap.place.traces.relay.is_none() {
             explanation.mistake = Mistake::DualWrite;
         }

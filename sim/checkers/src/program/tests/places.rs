@@ -8,20 +8,21 @@ use scenario::program::{Delivery, has_dead_letter_name};
 use super::lab::{Dialect, Lab};
 use crate::program::{Ending, Mistake, ProgramVerdict};
 
-const TOPIC: &str = "'to': 'invoices'";
-const ROWS: &str = "'to': { 'command': ['rows'] }";
-const STUB: &str = "'to': { 'requests': 'payments' }";
-const BOTH: &str = "'to': ['invoices', { 'command': ['rows'] }], 'expected': [{ 'results': { 'invoices': 1, 'command': 1 } }]";
-const TWO: &str = "'to': 'invoices', 'expected': [{ 'results': { 'invoices': 2 } }]";
-const FILTER: &str = "'to': 'invoices', 'expected': [{ 'inputs': { 'shop': '1..' }, 'results': {} }]";
+pub(super) const TOPIC: &str = "'to': 'invoices'";
+pub(super) const ROWS: &str = "'to': { 'command': ['rows'] }";
+pub(super) const STUB: &str = "'to': { 'requests': 'payments' }";
+pub(super) const BOTH: &str = "'to': ['invoices', { 'command': ['rows'] }], 'expected': [{ 'results': { 'invoices': 1, 'command': 1 } }]";
+pub(super) const TWO: &str = "'to': 'invoices', 'expected': [{ 'results': { 'invoices': 2 } }]";
+pub(super) const FILTER: &str =
+    "'to': 'invoices', 'expected': [{ 'inputs': { 'shop': '1..' }, 'results': {} }]";
 const ROUTES: &str =
     "'to': ['invoices', 'audit'], 'expected': [{ 'results': [{ 'invoices': 1 }, { 'audit': 1 }] }]";
 const LINES: &str = "'to': { 'command': ['rows'] }, 'state': { 'command': ['b|1', 'a|2'] }";
-const VALUES: &str = "'to': 'invoices', 'state': { 'invoices': { 'k': 'two' } }";
-const ANY: &str = "'to': 'invoices', 'expected': 'any'";
+pub(super) const VALUES: &str = "'to': 'invoices', 'state': { 'invoices': { 'k': 'two' } }";
+pub(super) const ANY: &str = "'to': 'invoices', 'expected': 'any'";
 
 /// Parses the keys of a delivery from `orders` with the guarantee `exactly_once`.
-fn delivery(keys: &str) -> Result<Delivery, String> {
+pub(super) fn delivery(keys: &str) -> Result<Delivery, String> {
     let text = "{ 'cluster': { 'brokers': 1 }, 'steps': [], 'clients': {
         'billing': { 'program': { 'command': ['b'], 'delivery': { 'from': 'orders', 'guarantee': 'exactly_once', KEYS } } },
         'shop': { 'producer': { 'topic': 'orders', 'count': 2 } }, 'payments': { 'http_stub': { 'port': 80 } } } }";
@@ -266,6 +267,21 @@ fn the_wait_lasts_while_a_result_may_come() {
 fn a_commit_before_the_last_result_is_a_warning() {
     let verdict = play(TWO, "fetch 0 2; send 0; send 0; send 1; commit 2; send 1").judge();
     assert_eq!(verdict.reports["billing"].warnings[0].name, "commit-before-result");
+}
+
+#[test]
+fn an_input_in_an_undeclared_topic_is_parked_unless_all_inputs_go_there() {
+    for (script, mistake) in [
+        ("send 1 INVALID_RECORD; to parked; send 1", Mistake::Parked),
+        ("to parked; send 1", Mistake::Parked),
+        ("send 1 INVALID_RECORD; to parked; send 1 INVALID_RECORD", Mistake::FailureIgnored),
+        ("send 1 INVALID_RECORD; to audit; send 0; send 1", Mistake::FailureIgnored),
+    ] {
+        let verdict = play(TOPIC, &format!("fetch 0 2; send 0; {script}; commit 2")).judge();
+        let finding = &verdict.findings[0];
+        assert_eq!(finding.mistake(), mistake, "{script}");
+        assert_eq!(finding.violation.text.contains("--dead-letters"), mistake == Mistake::Parked, "{script}");
+    }
 }
 
 #[test]
