@@ -71,6 +71,9 @@ impl Capabilities for NodeKind {
             Chaos => "chaos draws faults that real nodes do not support",
             LogEndOffsets => "Apache Kafka's nodes do not expose log_end to clients; use high_watermark",
             Outages => "outages are found in the state of simulated clients and nodes; use latency",
+            Reactions => {
+                "the results and commits of a real program are not seen in their exact order; use processed or starts"
+            }
             RebalanceCounts => "Apache Kafka's coordinator does not report how often a group was rebalanced",
         };
         Err(Unsupported(reason))

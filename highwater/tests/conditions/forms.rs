@@ -32,6 +32,9 @@ pub fn accepted(field: FieldType, Contrast { value, other, .. }: &Contrast) -> V
             with_negations(plain)
         }
         FieldType::Nodes(_) => with_negations([plain, sets(value, other)].concat()),
+        FieldType::Reactions => {
+            with_negations(vec![(other.clone(), 1), (json!(["commits_early", other]), 1)])
+        }
         FieldType::Assigned => plain,
         FieldType::Printed | FieldType::Event | FieldType::Violation => {
             with_negations(vec![(other.clone(), 1)])
@@ -55,6 +58,7 @@ pub fn misspelled(field: FieldType) -> Vec<Value> {
         FieldType::Name(_) | FieldType::Event | FieldType::Violation | FieldType::SameLog => {
             vec![json!({ "not": "Mispelled" })]
         }
+        FieldType::Reactions => vec![json!({ "not": "exist" }), json!({ "not": [] })],
         FieldType::Printed => vec![json!("")],
         FieldType::Assigned => vec![json!({ "raeder": [] }), json!({})],
     }

@@ -82,6 +82,10 @@ struct Health {
     /// The length of the current series of crashes, and the longest life of its incarnations.
     crashes: u32,
     longest_life: Nanos,
+    /// Whether an intercept has hit the current or last incarnation.
+    was_intercepted: bool,
+    /// The number of crashes in the current series whose incarnation no intercept had hit.
+    unprovoked_crashes: u32,
     output: Output,
     last_errors: LastErrors,
     last_error: LastError,
@@ -218,9 +222,10 @@ impl ProgramHealth {
                     .problem()
                     .map(|problem| ProgramProblem::WrongProtocol { name: name.to_owned(), problem })
             }
-            // It has reached a broker, and only the fault keeps the response from it.
-            SimEventKind::Intercept(hit) if hit.api.kafka().is_some() => {
-                health.connected = true;
+            SimEventKind::Intercept(hit) => {
+                health.was_intercepted = true;
+                // It has reached a broker, and only the fault keeps the response from it.
+                health.connected |= hit.api.kafka().is_some();
                 None
             }
             // Only a fault hides the name of a node.
@@ -432,6 +437,7 @@ impl Health {
             ProcEvent::Started { .. } => {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
                 self.has_finished = false;
+                self.was_intercepted = false;
                 self.output.restart();
                 self.last_errors = LastErrors::default();
                 self.last_error = LastError::default();
@@ -450,7 +456,7 @@ impl Health {
                 // The incarnation has outlived those that crashed, or has finished its work.
                 self.has_finished = matches!(event, ProcEvent::Exited { .. }) && !self.asked_to_stop;
                 if life > self.longest_life || self.has_finished {
-                    (self.crashes, self.longest_life) = (0, Nanos::ZERO);
+                    self.end_series_of_crashes();
                 }
             }
             _ => {}
@@ -458,11 +464,19 @@ impl Health {
         None
     }
 
+    fn end_series_of_crashes(&mut self) {
+        self.crashes = 0;
+        self.unprovoked_crashes = 0;
+        self.longest_life = Nanos::ZERO;
+    }
+
     fn on_crash(&mut self, name: &str, code: i32, life: Nanos) -> Option<ProgramProblem> {
         if life >= STABLE_LIFETIME && self.connected {
-            (self.crashes, self.longest_life) = (0, Nanos::ZERO);
+            self.end_series_of_crashes();
         }
         self.crashes += 1;
+        // To exit and be restarted is a correct way to wait until requests succeed again, however long that takes.
+        self.unprovoked_crashes += u32::from(!self.was_intercepted);
         self.longest_life = self.longest_life.max(life);
         (self.crash_code, self.crash_output) = (Some(code), self.output.quote());
         let (name, crashes, output) = (name.to_owned(), self.crashes, self.output.quote());
@@ -473,7 +487,7 @@ impl Health {
         if !self.restarts && !self.connected {
             return Some(ProgramProblem::CrashedAtOnce { name, code, output });
         }
-        (crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, output })
+        (self.unprovoked_crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, output })
     }
 
     /// Returns whether the process has connected, or is a server for other programs.

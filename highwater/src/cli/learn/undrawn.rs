@@ -184,6 +184,7 @@ fn in_condition(condition: &Condition) -> Option<Undrawn> {
         | Test::Leader(..)
         | Test::Name(..)
         | Test::SameLog
+        | Test::Reacts(_)
         | Test::Printed(_)
         | Test::Assigned(_)
         | Test::Violation(_) => None,

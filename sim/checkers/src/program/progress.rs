@@ -57,15 +57,18 @@ impl<'a> Progress<'a> {
     /// Returns the inputs that the program has received and that `only` selects. A request that was not accepted
     /// needs its results only once it has one.
     pub fn inputs(&self) -> impl DoubleEndedIterator<Item = Message> {
-        let has_result = |message: Message| self.results.iter().any(|(.., tally)| tally.of(message).0 > 0);
         let requests = self.journal.requests.all.iter().filter(move |(message, request)| {
-            request.is_selected && (request.is_accepted() || has_result(**message))
+            request.is_selected && (request.is_accepted() || self.has_result(**message))
         });
         self.journal
             .input
             .required()
             .map(|(message, ..)| *message)
             .chain(requests.map(|(message, _)| *message))
+    }
+
+    pub fn has_result(&self, message: Message) -> bool {
+        self.results.iter().any(|(.., tally)| tally.of(message).0 > 0)
     }
 
     fn counts(&self, message: Message) -> Counts {
@@ -90,9 +93,44 @@ impl<'a> Progress<'a> {
 
     /// Returns whether an input has all its results, or a dead letter.
     pub fn is_resolved(&self, message: Message) -> bool {
-        let (found, alternatives) =
-            (self.counts(message), self.journal.needs.of(&self.shared.names, message));
-        alternatives.iter().any(|needed| meets(&found, needed)) || self.is_dead_letter(message)
+        let found = self.counts(message);
+        self.alternatives(message).any(|needed| meets(&found, needed)) || self.is_dead_letter(message)
+    }
+
+    /// Like [`Progress::is_resolved`], but false for an input without results that may still get some.
+    pub fn is_complete(&self, message: Message) -> bool {
+        let found = self.counts(message);
+        self.alternatives(message).any(|needed| !is_nothing(needed) && meets(&found, needed))
+            || self.alternatives(message).all(is_nothing)
+            || self.is_dead_letter(message)
+    }
+
+    /// Returns whether the delivery accepts an input that ends without any result.
+    pub fn may_lack_results(&self, message: Message) -> bool {
+        self.delivery.expects_any
+            || !self.journal.forbids_loss()
+            || self.alternatives(message).any(is_nothing)
+    }
+
+    /// Returns whether a crash could no longer take a result that an input needs. After the run, `Results::secured_at`
+    /// gives the time from which that was so.
+    pub fn is_secured(&self, message: Message) -> bool {
+        let mut found = self.counts(message);
+        // A command shows its rows only when it runs, so none is known to be missing.
+        for (count, sink) in found.iter_mut().zip(&self.delivery.to) {
+            if matches!(sink, Sink::Command(_)) {
+                *count = u64::MAX;
+            }
+        }
+
+        self.alternatives(message).any(|needed| meets(&found, needed))
+            || self.may_lack_results(message)
+            || self.is_dead_letter(message)
+            || self.retries.iter().any(|tally| tally.of(message).0 > 0)
+    }
+
+    fn alternatives(&self, message: Message) -> impl Iterator<Item = &[u64]> {
+        self.journal.needs.of(&self.shared.names, message).iter().map(Vec::as_slice)
     }
 
     /// Returns the sinks and the topics of dead letters in which an input has results.
@@ -249,4 +287,8 @@ impl<'a> Progress<'a> {
                 || is_long_quiet && (is_committed || journal.latest.values().any(is_done))
         })
     }
+}
+
+fn is_nothing(needed: &[u64]) -> bool {
+    needed.iter().all(|count| *count == 0)
 }

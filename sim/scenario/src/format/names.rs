@@ -121,6 +121,8 @@ pub(crate) struct Names<'a> {
     pub clients: Vec<String>,
     /// The clients and instances that are programs.
     pub programs: Vec<String>,
+    /// The programs whose delivery has inputs, without their instances.
+    pub services: Vec<String>,
     /// What can be measured of each client and instance.
     pub client_classes: SortedMap<String, ClientClass>,
     pub senders: Vec<Sender>,
@@ -180,6 +182,14 @@ impl<'a> Names<'a> {
                 .iter()
                 .filter(|c| matches!(c.kind, crate::ClientKind::Program(_)))
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
+                .collect(),
+            services: clients
+                .iter()
+                .filter(|client| {
+                    let crate::ClientKind::Program(program) = &client.kind else { return false };
+                    program.delivery.as_ref().is_some_and(|delivery| !delivery.from.is_empty())
+                })
+                .map(|client| client.name.clone())
                 .collect(),
             client_classes: clients
                 .iter()

@@ -69,7 +69,7 @@ impl Capabilities for ApacheNodes {
             | LinksBetweenNodes | LinksBetweenPrograms | NameResolution | Intercepts | WriteIntercepts
             | SignalsToReceiver | PowerLoss | DiskReplacement | ClockFaults | SettingChanges
             | ReleaseChanges | Addresses | LateNodes | BrokersLeftDown | CpuLimit | RollWithKill
-            | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | Chaos | CoveredLoss
+            | LogEndOffsets | RebalanceCounts | NodeEvents | Outages | Reactions | Chaos | CoveredLoss
             | DeletionCauses | DynamicQuorum | NodeCheckers | NodeIntercepts => return Ok(()),
         }))
     }

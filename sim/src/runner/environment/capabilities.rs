@@ -87,6 +87,8 @@ pub enum Capability {
     /// Conditions on the checkers of replicas, coordinators and the quorum.
     NodeCheckers,
     Outages,
+    /// The condition `reacts`.
+    Reactions,
     /// Distinguishing records that retention deleted from those that `kafka-delete-records` deleted.
     DeletionCauses,
 }
@@ -368,6 +370,7 @@ impl Check<'_> {
                 Some(Insight::LogEnds) => Capability::LogEndOffsets,
                 Some(Insight::Rebalances) => Capability::RebalanceCounts,
                 Some(Insight::Outages) => Capability::Outages,
+                Some(Insight::Reactions) => Capability::Reactions,
                 Some(Insight::Events) => Capability::NodeEvents,
                 Some(Insight::DeletionCauses) if self.deletes_records => Capability::DeletionCauses,
                 Some(Insight::DeletionCauses) | None => continue,

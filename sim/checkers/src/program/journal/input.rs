@@ -40,9 +40,20 @@ pub struct Input {
     /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
     /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
     pub fetched: BTreeMap<(Message, PartitionId, i64), Fetched>,
+    /// The records and HTTP requests that `only` selects, in the order in which they first came. Outside clients are
+    /// not waited for, and have none.
+    pub arrivals: Vec<Arrival>,
     /// The first Fetch response that had transactional records, at the level `read_uncommitted`.
     pub first_dirty_read: Option<(PartitionId, Act)>,
     readers: SortedMap<(RunId, PartitionId), Reader>,
+}
+
+/// An input that a program has received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Arrival {
+    /// The partition and the offset, or `None` for an HTTP request.
+    pub place: Option<(PartitionId, i64)>,
+    pub message: Message,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -195,6 +206,7 @@ impl Input {
             only: delivery.and_then(|delivery| delivery.only.clone()),
             partitions: SortedMap::new(),
             fetched: BTreeMap::new(),
+            arrivals: Vec::new(),
             first_dirty_read: None,
             readers: SortedMap::new(),
         }
@@ -358,6 +370,9 @@ impl Input {
         let is_filtered = self.only.is_some() && self.filters(&shared.decoding.decode(topic, record).value);
         for message in shared.names.in_input(record) {
             let fetched = self.fetched.entry((message, index, record.offset)).or_default();
+            if fetched.count == 0 && !is_filtered && shared.names.ids().is_none() {
+                self.arrivals.push(Arrival { place: Some((index, record.offset)), message });
+            }
             fetched.acts = match fetched.acts.len() {
                 0 => only_this.clone(),
                 MAX_REPEATS => {

@@ -39,7 +39,7 @@ use crate::history::Message;
 use exchanges::OpenRequest;
 use external::External;
 pub use fencing::{ExclusiveId, Fencing, SharedId};
-pub use input::{Commit, Fetched, Input, Jump, JumpReason, PartitionId};
+pub use input::{Arrival, Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 pub use last_requests::{LastRequest, LastRequests, RequestEnd};
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 pub use reads::{Read, ReadRecord, Reads};

@@ -6,7 +6,7 @@ use scenario::builtin::Report;
 use scenario::program::Source;
 use world::ProgramEvent;
 
-use super::{Act, Journal, Shared, Stamp, quotation};
+use super::{Act, Arrival, Journal, Shared, Stamp, quotation};
 use crate::history::Message;
 
 /// The number of refused addresses that are kept.
@@ -105,6 +105,9 @@ impl Journal {
                     is_selected: !self.input.filters(request.body.as_bytes()),
                     reply: None,
                 };
+                if request.is_selected {
+                    self.input.arrivals.push(Arrival { place: None, message });
+                }
                 self.requests.all.insert(message, request);
                 return;
             }

@@ -126,13 +126,18 @@ impl Lab {
             later: Vec::new(),
         };
         lab.start();
+        lab.play_on(script);
+        lab
+    }
+
+    pub fn play_on(&mut self, script: &str) {
         for act in script.split(';').map(str::trim) {
             let (process, act) = act.strip_prefix("2:").map_or(("billing", act), |act| ("billing.2", act));
             let (process, act) = act.strip_prefix("db:").map_or((process, act), |act| ("db", act));
-            (lab.process, lab.now) = (process.into(), lab.now + STEP);
-            lab.act(&act.split_whitespace().collect::<Vec<_>>());
+            self.process = process.into();
+            self.now = self.now + STEP;
+            self.act(&act.split_whitespace().collect::<Vec<_>>());
         }
-        lab
     }
 
     /// Records a report of the HTTP client about an input.

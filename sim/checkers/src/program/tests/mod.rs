@@ -3,6 +3,7 @@
 mod catch_up;
 mod lab;
 mod places;
+mod reactions;
 mod requests;
 mod share;
 

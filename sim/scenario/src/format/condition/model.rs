@@ -115,6 +115,7 @@ pub enum Test {
     SameLog,
     /// The output contains this text.
     Printed(String),
+    Reacts(Reaction),
     /// The sorted partitions of some members of a group.
     Assigned(SortedMap<String, Vec<String>>),
     Event(NodeEventKind, Option<EventFilter>),
@@ -315,6 +316,29 @@ pub enum Named {
     LastError,
     GroupState,
     NodeState,
+}
+
+/// What a program can do about a fault that lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Reaction {
+    /// An instance is down, or has ended since the condition was first checked.
+    Exits,
+    /// There were twice as many such ends as there are instances.
+    ExitsTwice,
+    /// Every input so far has its results or a dead letter.
+    Finishes,
+    /// An input is committed while its result is held back.
+    CommitsEarly,
+}
+
+impl Reaction {
+    pub const ALL: [Reaction; 4] = [Self::Exits, Self::ExitsTwice, Self::Finishes, Self::CommitsEarly];
+
+    /// Returns the name in a scenario file.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
 }
 
 /// Selects the events of a topic, or of one of its partitions.

@@ -67,7 +67,7 @@ fn check_client_has(
     names: &Names<'_>,
 ) -> Result<(), Diagnostic> {
     let key = field.key;
-    if matches!(field.value, FieldType::Rate(_)) && usage == Usage::AtEnd {
+    if matches!(field.value, FieldType::Rate(_) | FieldType::Reactions) && usage == Usage::AtEnd {
         let text = format!("{key} cannot be measured at the end: all clients have stopped");
         return Err(entry.key_error(text).help("move the expectation to the steps"));
     }
@@ -91,6 +91,10 @@ fn check_client_has(
         return Err(entry.key_error(text).help(help));
     }
 
+    if field.value == FieldType::Reactions && !names.services.iter().any(|service| service == name) {
+        let text = format!("\"{key}\" needs a program whose \"delivery\" has \"from\", and {name} is none");
+        return Err(entry.key_error(text).help("name such a program, and not one of its instances"));
+    }
     if class == ClientClass::Program && field.inputs.contains(&Input::WholeLogs) && usage != Usage::AtEnd {
         let text = format!("{name} is a program, and only the end of the run shows \"{key}\"");
         return Err(entry.key_error(text).help("move the expectation to \"finally\""));

@@ -1,6 +1,6 @@
 //! The schema of a condition, which is derived from the table of fields.
 
-use super::{FieldType, FigureUnit, MEASURABLES, Measurable, Named, NodeList};
+use super::{FieldType, FigureUnit, MEASURABLES, Measurable, Named, NodeList, Reaction};
 use crate::format::names::{REFERENCE, TARGET};
 use crate::format::value_sets::{CHECKERS, ERRORS, NODE_EVENTS};
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
@@ -108,6 +108,11 @@ const ORDERED: Schema = Schema::Either(
 
 const WORD: Schema = Schema::Either(&[Schema::Text, Schema::Object(&NOT)], "a word, or { \"not\": … }");
 
+const WORDS: Schema = Schema::Either(
+    &[Schema::Text, Schema::List(&Schema::Text), Schema::Object(&NOT)],
+    "a word, a list of words, or { \"not\": … }",
+);
+
 const BOOLEAN: Schema = Schema::Either(&[Schema::Bool, Schema::Object(&NOT)], "true or false");
 
 const OFFSETS: Schema = Schema::Either(
@@ -137,6 +142,7 @@ const LATENCIES: Schema = Schema::Object(&Object {
 });
 
 const NODE_STATES: &[ValueSet] = &[ValueSet::short(|| Named::NodeState.names())];
+const REACTIONS: &[ValueSet] = &[ValueSet::short(|| Reaction::ALL.map(Reaction::name).to_vec())];
 const GROUP_STATES: &[ValueSet] = &[ValueSet::short(|| Named::GroupState.names())];
 
 /// The keys that select a subject, or narrow it. `violation` is a subject and a field at once.
@@ -238,6 +244,7 @@ pub(crate) const fn key_of(field: &Measurable) -> Field {
         FieldType::Name(Named::NodeState) => key.with_values(NODE_STATES),
         FieldType::SameLog => Field { schema: BOOLEAN, ..key },
         FieldType::Printed => key,
+        FieldType::Reactions => Field { schema: WORDS, ..key }.with_values(REACTIONS),
         FieldType::Assigned => Field { schema: ASSIGNED, ..key },
         FieldType::Event => key.with_values(&[NODE_EVENTS]),
         FieldType::Violation => key.with_values(&[CHECKERS]),

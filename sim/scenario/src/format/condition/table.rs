@@ -76,6 +76,7 @@ pub enum FieldType {
     Name(Named),
     SameLog,
     Printed,
+    Reactions,
     Assigned,
     Event,
     Violation,
@@ -125,6 +126,7 @@ pub enum Insight {
     LogEnds,
     Rebalances,
     Outages,
+    Reactions,
     Events,
     DeletionCauses,
 }
@@ -134,7 +136,7 @@ impl Insight {
     pub(crate) fn limit(self) -> &'static str {
         match self {
             Insight::LogEnds | Insight::Rebalances => "Real nodes of Apache Kafka refuse it.",
-            Insight::Outages => "Real nodes refuse it.",
+            Insight::Outages | Insight::Reactions => "Real nodes refuse it.",
             Insight::Events => "Simulated nodes of Apache Kafka refuse some events, and real ones all.",
             Insight::DeletionCauses => {
                 "Real nodes of Apache Kafka refuse it if the scenario runs `kafka-delete-records`."
@@ -434,6 +436,16 @@ pub const MEASURABLES: &[Measurable] = &[
         "The number of times that a program has been started, including the first.",
     )
     .growing()
+    .of(&[Program]),
+    row(
+        Client,
+        "reacts",
+        FieldType::Reactions,
+        &[Reads, Outcomes, Output, Time],
+        "A [reaction to a fault](programs.md#waiting-for-a-reaction) of a program whose `delivery` has inputs. \
+         A list accepts any of its entries.",
+    )
+    .needing(Insight::Reactions)
     .of(&[Program]),
     row(
         Group,

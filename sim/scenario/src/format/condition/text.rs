@@ -108,12 +108,15 @@ fn describe(test: &Test) -> String {
         Test::Nodes(_, ListRule::HasAll, nodes) => format!("with [{}]", names(nodes)),
         Test::Nodes(_, ListRule::HasNone, nodes) => format!("without [{}]", names(nodes)),
         Test::Name(_, name) => (*name).to_owned(),
+        Test::Reacts(reaction) => reaction.name().to_owned(),
         Test::SameLog => "same log".to_owned(),
         Test::Printed(text) | Test::Violation(text) => text.clone(),
         Test::Assigned(lists) => format!("{lists:?}"),
         Test::Event(kind, None) => kind.name.to_owned(),
         Test::Event(kind, Some(filter)) => format!("{}, {filter}", kind.name),
-        Test::Not(inner) if matches!(**inner, Test::All(_)) => format!("not ({})", describe(inner)),
+        Test::Not(inner) if matches!(**inner, Test::All(_) | Test::Any(_)) => {
+            format!("not ({})", describe(inner))
+        }
         Test::Not(inner) | Test::OtherLeader(_, inner) => format!("not {}", describe(inner)),
         Test::All(parts) => join(parts.iter().map(describe), ", "),
         Test::Any(parts) => join(parts.iter().map(describe), " or "),

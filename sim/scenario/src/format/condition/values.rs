@@ -7,7 +7,7 @@ use wire::{ErrorCode, TopicPartition};
 
 use super::{
     Bounds, EventFilter, FieldType, Figure, FigureUnit, LeaderOf, ListRule, Named, NodeEventKind, NodeList,
-    Quantile, Test, Usage,
+    Quantile, Reaction, Test, Usage,
 };
 use crate::checker_names::{Checker, Concern, violation_names};
 use crate::diagnostic::Diagnostic;
@@ -78,6 +78,7 @@ impl ValueReader<'_, '_> {
                 false => Ok(Test::Not(Box::new(Test::SameLog))),
             },
             FieldType::Printed => Ok(Test::Printed(word(tree)?.to_owned())),
+            FieldType::Reactions => reactions(tree),
             FieldType::Assigned => assigned(tree),
             FieldType::Event => self.event(tree),
             FieldType::Violation => self.violation(tree),
@@ -221,6 +222,20 @@ fn name(named: Named, tree: &Tree) -> Result<Test, Diagnostic> {
         diagnostic.help("docs/format.md lists the names").suggest(found, &known)
     };
     known.iter().find(|name| **name == found).map(|name| Test::Name(named, name)).ok_or_else(unknown)
+}
+
+fn reactions(tree: &Tree) -> Result<Test, Diagnostic> {
+    let known = Reaction::ALL.map(Reaction::name);
+    let mut choices = Vec::new();
+    for item in tree.one_or_many() {
+        let found = word(item)?;
+        let Some(reaction) = Reaction::ALL.into_iter().find(|reaction| reaction.name() == found) else {
+            let diagnostic = item.error(format!("\"{found}\" is not a reaction of a program"));
+            return Err(diagnostic.help(format!("reactions: {}", known.join(", "))).suggest(found, &known));
+        };
+        choices.push(Test::Reacts(reaction));
+    }
+    Ok(Test::Any(choices))
 }
 
 /// Reads a plain value or bounds. The caller has read the `other_keys`.

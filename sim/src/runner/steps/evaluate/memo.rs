@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use checkers::program::ReactionWatch;
 use scenario::condition::Figure;
 
 use super::group::Lag;
@@ -9,7 +10,7 @@ use super::log_scan::LogScan;
 use super::{GroupSnapshot, GroupUnavailable};
 use crate::observer::latency::RankedLatencies;
 
-/// An empty memo is always right. The `Watch` that owns one clears each part whose input has changed.
+/// A memo starts empty. The `Watch` that owns one clears each part whose input has changed.
 #[derive(Clone, Default)]
 pub(super) struct Memo {
     pub group: Option<Result<GroupSnapshot, GroupUnavailable>>,
@@ -24,6 +25,8 @@ pub(super) struct Memo {
     pub outage_owners: Option<(Vec<String>, Option<String>)>,
     /// Without a scan, the counts are those of the observer, which are complete at the end of a run.
     pub scan: Option<LogScan>,
+    /// It counts the exits since the first evaluation, so it is never cleared.
+    pub reactions: Option<Box<ReactionWatch>>,
     pub ranges: Vec<FigureRange>,
 }
 

@@ -13,6 +13,7 @@ mod memo;
 mod mirror;
 mod node;
 mod partition;
+mod reaction;
 mod view;
 mod watch;
 
