@@ -91,6 +91,54 @@ fn signals_reach_the_instance_that_sent_the_request() {
 }
 
 #[test]
+fn later_steps_reach_the_ends_of_the_first_hit() {
+    let report = run(json!([
+        { "intercept": { "api": "Produce", "from": "shop.2", "do": "hold" }, "as": "w" },
+        { "expect": { "intercept": "w", "hits": 1 } },
+        { "release": "w" },
+        { "cut": { "between": [{ "receiver_of": "w" }, "brokers"] } },
+        { "wait": "200ms" },
+        { "heal": "all" },
+        { "kill": [{ "sender_of": "w" }, { "receiver_of": "w" }] },
+        { "start": { "receiver_of": "w" } },
+    ]));
+    assert_passes(&report);
+    assert_eq!(actors(&report, "killed"), ["shop.2", "broker-1"]);
+    assert_eq!(report.scope.applied_faults, 3);
+}
+
+#[test]
+fn steps_that_aim_at_an_intercept_without_a_hit_do_nothing() {
+    let report = run(json!([
+        { "intercept": { "api": "EndTxn", "do": "hold", "optional": true }, "as": "w" },
+        { "kill": { "receiver_of": "w" }, "as": "victim" },
+        { "cut": { "between": [{ "receiver_of": "w" }, "rest"] } },
+        { "names": { "fault": "unknown", "of": { "receiver_of": "w" } } },
+        { "intercept": { "api": "Produce", "from": { "sender_of": "w" }, "do": "hold" }, "as": "next" },
+        { "wait": "1s" },
+        { "release": "next" },
+        { "heal": "all" },
+        { "start": "victim" },
+        { "start": { "sender_of": "w" } },
+    ]));
+    assert_passes(&report);
+    assert_eq!(report.scope.applied_faults, 0);
+    assert_eq!(report.scope.unapplied_faults.len(), 5);
+    assert!(report.warnings.is_empty(), "{:?}", report.warnings);
+}
+
+#[test]
+fn retries_are_the_requests_to_the_same_broker() {
+    let error = json!({ "error": "NOT_ENOUGH_REPLICAS" });
+    assert_passes(&run(json!([
+        { "intercept": { "api": "Produce", "times": "retries", "do": error } },
+        { "expect": { "client": "shop", "acked": 0 }, "for": "1s" },
+        { "stop": "broker-1" },
+        { "expect": { "client": "shop", "acked": { "at_least": 1 } }, "within": "5s" },
+    ])));
+}
+
+#[test]
 fn heal_and_the_end_of_the_steps_deliver_what_is_held() {
     let hold = json!({ "intercept": { "api": "Produce", "times": "always", "do": "hold" } });
     let report = run(json!([
@@ -127,6 +175,15 @@ fn impossible_intercepts_are_refused_at_load() {
         (json!({ "api": "Fetch", "to": "shop", "do": "hold" }), "\"shop\" is a client"),
         (json!({ "api": "Fetch", "to": "controller-101", "do": "hold" }), "is not a broker"),
         (json!({ "api": "Fetch", "do": "hold", "close": false }), "goes only with drop_request"),
+        (
+            json!({ "api": "Fetch", "do": "drop_request", "close": "never" }),
+            "only with requests between programs",
+        ),
+        (json!({ "api": "Fetch", "do": { "sqlstate": "40P01" } }), "cannot be answered with an SQLSTATE"),
+        (
+            json!({ "api": "Fetch", "to": { "receiver_of": "w" }, "do": "hold" }),
+            "no earlier step has an intercept",
+        ),
         (json!({ "api": "Fetch", "do": {} }), "does nothing"),
         (
             json!({ "api": "Fetch", "do": { "delay": "1s", "kill": "sender" } }),

@@ -308,6 +308,8 @@ fn impossible_intercepts_of_writes_are_refused() {
         (json!({ "api": "FileWrite", "to": "app", "do": kill }), "", "\"to\" does not go with"),
         (json!({ "api": "OutputWrite", "group": "g", "do": kill }), "", "\"group\" does not go with"),
         (json!({ "api": ["Produce", "OutputWrite"], "do": kill }), "", "does not go with another API"),
+        (json!({ "api": "SqlWrite", "times": "retries", "do": "hold" }), "", "not with SqlWrite"),
+        (json!({ "api": "SqlWrite", "do": { "sqlstate": "23505" } }), "", "(deadlock_detected)"),
         (json!({ "api": "OutputWrite", "do": kill }), " --live", "only the simulator sees"),
     ] {
         let output =

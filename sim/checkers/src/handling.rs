@@ -122,4 +122,8 @@ pub enum DependencyFault {
     RequestLost,
     /// An intercept answered an HTTP request with this status.
     Status(u16),
+    /// A request will never get a response, and its client has not closed the connection.
+    Hung,
+    /// An intercept made a statement fail in PostgreSQL.
+    StatementFailed,
 }

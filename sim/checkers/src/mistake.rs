@@ -4,6 +4,7 @@ use crate::Checker;
 
 pub(crate) const MORE_TIME: &str =
     "If it needs more time, raise finally.within, or --within of `highwater test`.";
+pub(crate) const NEEDS_TIMEOUT: &str = "The call needs a timeout, or a shorter one.";
 
 /// The cause of a finding about a program. Films have these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -52,6 +53,8 @@ pub enum Mistake {
     NotIdempotent,
     /// A program has stalled after a request whose failure was retriable, and that was never repeated.
     NotRetried,
+    /// A program still waits for a dependency that will never respond.
+    NoTimeout,
     CrashLoop,
     Exited,
     PollInterval,
@@ -161,6 +164,7 @@ impl Mistake {
             Mistake::NotRetried => {
                 "Unless the library has reported the failure to the program, try another version, and report this run to its authors."
             }
+            Mistake::NoTimeout => NEEDS_TIMEOUT,
             Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
             Mistake::Exited => {
                 "Keep the program running, or exit with a code other than 0: a program that exits with 0 is never \

@@ -165,7 +165,7 @@ impl Observer {
             Observed { sim_event, original, proc, process: &process, world, cluster, of_deleted_topic };
         for_each_subscriber!(self, |subscriber| subscriber.on_event(&observed));
         if let SimEventKind::Intercept(hit) = &sim_event.kind
-            && let Some(text) = self.intercepts.count(hit)
+            && let Some(text) = self.intercepts.count(hit, &process.name, process.cluster)
         {
             self.timeline.push(at, &process.name, text, Tone::Bad);
         }

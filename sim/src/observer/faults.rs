@@ -24,6 +24,8 @@ struct Fault {
 pub(crate) enum Witness {
     Found,
     Missing(Unapplied),
+    /// The step has done nothing, because it aims at an intercept without a hit.
+    Skipped,
     /// A request that the intercept with this index has matched.
     Intercept(usize),
     /// A packet, connection, lookup, input or disk operation that the world has attributed to the fault.
@@ -74,6 +76,7 @@ impl super::Observer {
             let reason = match witness {
                 Witness::Found => None,
                 Witness::Missing(reason) => Some(reason),
+                Witness::Skipped => Some(Unapplied::HitNothing),
                 Witness::Intercept(index) => self
                     .intercepts
                     .0
@@ -120,6 +123,10 @@ impl Faults {
     /// Returns true if there has been a fault with one of these verbs.
     pub fn has_any(&self, verbs: &[VerbKind]) -> bool {
         self.all.iter().any(|fault| verbs.contains(&fault.verb))
+    }
+
+    pub fn has_skipped(&self) -> bool {
+        self.all.iter().any(|fault| matches!(fault.witness, Witness::Skipped))
     }
 
     /// Makes the latest fault wait until a process has run with the clock of a host.

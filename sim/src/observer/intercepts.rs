@@ -1,5 +1,6 @@
 //! Counts and describes the hits of intercepts.
 
+use scenario::ClusterId;
 use world::ProcId;
 use world::intercept::{Action, Hit, Impossible, Receiver, RuleId};
 
@@ -20,14 +21,29 @@ pub(crate) struct Entry {
     /// The programs, or between nodes the nodes, to which its requests can go, with their names.
     pub receivers: Vec<(ProcId, String)>,
     pub hits: u64,
+    pub first_hit: Option<FirstHit>,
     /// The first client whose request could not get the intercept's error, and why.
     pub not_injected: Option<(String, Impossible)>,
 }
 
+/// The two ends of the first request on which an intercept has acted.
+#[derive(Clone, Debug)]
+pub(crate) struct FirstHit {
+    pub sender: String,
+    /// The cluster that the sender used at that time.
+    pub cluster: ClusterId,
+    pub receiver: Receiver,
+}
+
 impl Intercepts {
+    /// Returns the latest intercept with this name.
+    pub(crate) fn named(&self, name: &str) -> Option<&Entry> {
+        self.0.iter().rfind(|entry| entry.name.as_deref() == Some(name))
+    }
+
     /// Returns the hits of the latest intercept with this name.
     pub fn hits(&self, name: &str) -> Option<u64> {
-        self.0.iter().rfind(|entry| entry.name.as_deref() == Some(name)).map(|entry| entry.hits)
+        self.named(name).map(|entry| entry.hits)
     }
 
     /// Returns the name and the hits of each intercept, in the order of their steps.
@@ -36,9 +52,15 @@ impl Intercepts {
     }
 
     /// Counts a hit. Returns its text for the timeline, unless the intercept has had too many.
-    pub fn count(&mut self, hit: &Hit) -> Option<String> {
+    pub fn count(&mut self, hit: &Hit, sender: &str, cluster: ClusterId) -> Option<String> {
         let entry = self.0.get_mut(hit.rule.0 as usize)?;
         entry.hits += 1;
+        entry.first_hit.get_or_insert_with(|| FirstHit {
+            sender: sender.to_owned(),
+            cluster,
+            receiver: hit.receiver,
+        });
+
         let last = if entry.hits == MAX_HIT_ENTRIES { "; later hits are not shown" } else { "" };
         (entry.hits <= MAX_HIT_ENTRIES).then(|| entry.describe(hit) + last)
     }
@@ -65,6 +87,11 @@ impl Intercepts {
 }
 
 impl Entry {
+    pub fn receiver_name(&self, proc: ProcId) -> String {
+        let receiver = self.receivers.iter().find(|(known, _)| *known == proc);
+        receiver.expect("the rule selects only these receivers").1.clone()
+    }
+
     fn describe(&self, hit: &Hit) -> String {
         let name = self.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
         // Only the step has the names of processes, and only the hit has the error that was chosen.
@@ -76,10 +103,7 @@ impl Entry {
         let receiver = match hit.receiver {
             Receiver::Host => return format!("{} intercepted{name}: {action}", hit.api),
             Receiver::Broker(id) => format!("broker {id}"),
-            Receiver::Program(proc) | Receiver::Node(proc) => {
-                let receiver = self.receivers.iter().find(|(known, _)| *known == proc);
-                receiver.expect("the rule selects only these receivers").1.clone()
-            }
+            Receiver::Program(proc) | Receiver::Node(proc) => self.receiver_name(proc),
         };
         format!("{} to {receiver} intercepted{name}: {action}", hit.api)
     }

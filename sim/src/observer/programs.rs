@@ -57,6 +57,9 @@ impl ProgramVerdicts {
         match &event.kind {
             SimEventKind::Link(_) if event.proc.is_none() => self.record_cuts(world, event.at),
             SimEventKind::Intercept(hit) => self.record_hit(world, event.at, hit),
+            SimEventKind::ObstructionEnded(it) if it.api.kafka().is_none() => {
+                self.programs.on_hung_call_closed(world.name(it.sender), world.name(it.receiver), event.at);
+            }
             _ => {}
         }
     }
@@ -65,6 +68,8 @@ impl ProgramVerdicts {
         let Receiver::Program(receiver) = hit.receiver else { return };
         let fault = match hit.action {
             Action::Status(status) => DependencyFault::Status(status),
+            Action::SqlState(_) => DependencyFault::StatementFailed,
+            Action::Hang(_) => DependencyFault::Hung,
             _ if hit.loses_response() && hit.api == Api::SqlCommit => DependencyFault::CommitResponseLost,
             _ if hit.loses_response() => DependencyFault::ResponseLost,
             _ if hit.loses_request() => DependencyFault::RequestLost,

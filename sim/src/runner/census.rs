@@ -21,6 +21,10 @@ pub struct CensusEntry {
     pub seconds: Vec<f64>,
     /// The errors that Kafka could have returned to at least one of them.
     pub errors: Vec<ErrorCode>,
+    /// The times of Produce requests by their topic, and those of commits and heartbeats by their group.
+    pub subjects: BTreeMap<String, Vec<f64>>,
+    /// False if all of them were Produce requests with acks=0.
+    pub has_response: bool,
 }
 
 pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Vec<CensusEntry> {
@@ -30,6 +34,9 @@ pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Ve
             programs.find(|client| client.processes().iter().any(|name| **name == **world.name(proc)));
         program.map(|client| client.name.clone())
     };
+    let seconds =
+        |times: &[SimTime]| -> Vec<f64> { times.iter().map(|at| at.since(origin).0 as f64 / 1e9).collect() };
+
     let mut entries = Vec::new();
     for (kind, calls) in world.census().into_iter().flat_map(|census| census.iter()) {
         let receiver = kind.receiver.map(program_of);
@@ -39,8 +46,10 @@ pub(super) fn entries(world: &World, scenario: &Scenario, origin: SimTime) -> Ve
             client,
             api: kind.api,
             receiver: receiver.flatten(),
-            seconds: calls.times.iter().map(|at| at.since(origin).0 as f64 / 1e9).collect(),
+            seconds: seconds(&calls.times),
             errors: calls.errors.clone(),
+            subjects: calls.subjects.iter().map(|(name, times)| (name.clone(), seconds(times))).collect(),
+            has_response: calls.has_response,
         });
     }
     entries

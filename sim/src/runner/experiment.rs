@@ -18,6 +18,7 @@ use wire::sorted::SortedMap;
 use world::{SimTime, World};
 
 use super::environment::{ClusterProbe, Environment};
+use super::target::targets_of;
 use super::{RunFailure, ScenarioRunner};
 
 /// The steps that a simulated run has executed, with `repeat`, `roll` and `chaos` expanded, and without `wait`.
@@ -306,28 +307,5 @@ impl ScenarioRunner {
             }
         }
         result
-    }
-}
-
-/// Returns the processes and hosts that a step acts on.
-fn targets_of(verb: &Verb) -> [&[Target]; 2] {
-    use std::slice::from_ref;
-    match verb {
-        Verb::Kill(targets)
-        | Verb::Stop(targets, _)
-        | Verb::PowerOff(targets, _)
-        | Verb::Pause(targets)
-        | Verb::Resume(targets)
-        | Verb::Start(targets) => [targets, &[]],
-        Verb::Cut(cut) | Verb::Reset(cut) | Verb::Heal(scenario::Heal::Between(cut)) => [&cut.a, &cut.b],
-        Verb::Link(link) => [&link.from, &link.to],
-        Verb::Names(fault) => [&fault.at, &fault.of],
-        Verb::Intercept(intercept) => [&intercept.from, &intercept.to],
-        Verb::Wipe(node) => [from_ref(node), &[]],
-        Verb::Snapshot(snapshot) => [from_ref(&snapshot.node), &[]],
-        Verb::Restore(restore) => [from_ref(&restore.node), &[]],
-        Verb::Disk(fault) => [from_ref(&fault.node), &[]],
-        Verb::Clock(clock) => [from_ref(&clock.node), &[]],
-        _ => [&[], &[]],
     }
 }

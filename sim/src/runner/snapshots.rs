@@ -58,10 +58,13 @@ impl ScenarioRunner {
     }
 
     /// Returns the snapshots of a program's stall, if it is a finding or has kept the program from connecting. A program
-    /// that has lost an input runs out of time too, but has not stalled.
+    /// that has lost an input runs out of time too, but has not stalled unless one of its calls hangs.
     pub(super) fn stalls_of(&self, client: &str, result: &Result<(), RunFailure>) -> Vec<ProcessSnapshot> {
+        let has_hung_call =
+            self.observer.verdicts.as_ref().is_some_and(|it| it.programs.has_hung_call(client));
         let is_finding = self.observer.findings().iter().any(|(_, finding)| {
-            finding.violation.checker == Checker::NoProgress
+            let checker = finding.violation.checker;
+            (checker == Checker::NoProgress || checker == Checker::MissingResult && has_hung_call)
                 && matches!(&finding.violation.subject, Subject::Program(name) if name == client)
         });
         let hangs_at_start = result.is_err() && !self.observer.programs.has_connected(client);

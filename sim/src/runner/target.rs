@@ -3,12 +3,14 @@
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
 use broker_core::raft::METADATA_TOPIC;
-use scenario::{Client, ClusterId, NodeDef, Target};
+use scenario::{Client, ClusterId, NodeDef, Target, Verb};
 use world::ProcId;
+use world::intercept::Receiver;
 
 use super::ScenarioRunner;
 use super::environment::ClusterProbe;
 use crate::build;
+use crate::observer::intercepts::{Entry, FirstHit};
 
 /// The reason why a target selects no process at the moment.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +37,8 @@ pub enum TargetError {
     NoActiveController,
     #[error("{0} is an outside client, expected a node")]
     OutsideClient(String),
+    #[error("the intercept {0} has had no hit")]
+    NoHit(String),
 }
 
 impl ScenarioRunner {
@@ -74,6 +78,8 @@ impl ScenarioRunner {
                 )?
             }
             Target::CoordinatorOf(id) => self.coordinator_name(probe, id)?,
+            Target::SenderOf(intercept) => self.first_hit(intercept)?.1.sender.clone(),
+            Target::ReceiverOf(intercept) => self.receiver_name(intercept)?,
             Target::OutsideClient(id) => return Err(TargetError::OutsideClient(id.clone())),
             Target::ActiveControllerOf(cluster) => {
                 let scenario =
@@ -116,6 +122,29 @@ impl ScenarioRunner {
     /// Returns the names that steps have defined with `as`.
     pub fn alias_names(&self) -> impl Iterator<Item = &String> {
         self.aliases.keys()
+    }
+
+    /// Returns why a step must do nothing, if it aims at the sender or the receiver of an intercept without a hit.
+    pub(super) fn missing_hit(&self, verb: &Verb) -> Option<TargetError> {
+        targets_of(verb).into_iter().flatten().find_map(|target| match target {
+            Target::SenderOf(intercept) | Target::ReceiverOf(intercept) => self.first_hit(intercept).err(),
+            _ => None,
+        })
+    }
+
+    fn first_hit(&self, intercept: &str) -> Result<(&Entry, &FirstHit), TargetError> {
+        let entry = self.observer.intercepts.named(intercept);
+        let hit = entry.and_then(|entry| entry.first_hit.as_ref());
+        entry.zip(hit).ok_or_else(|| TargetError::NoHit(intercept.to_owned()))
+    }
+
+    fn receiver_name(&self, intercept: &str) -> Result<String, TargetError> {
+        let (entry, hit) = self.first_hit(intercept)?;
+        match hit.receiver {
+            Receiver::Broker(id) => self.broker_name(hit.cluster, id),
+            Receiver::Node(proc) | Receiver::Program(proc) => Ok(entry.receiver_name(proc)),
+            Receiver::Host => Ok(hit.sender.clone()),
+        }
     }
 
     fn resolve_name(&self, name: &str) -> Result<Vec<String>, TargetError> {
@@ -232,6 +261,29 @@ impl ScenarioRunner {
         let (cluster, name) = self.scenario.split_name(topic);
         let state = self.observer.state_of(cluster).partitions.get(&(name.to_owned(), partition));
         state.ok_or_else(|| TargetError::UnknownPartition(topic.to_owned(), partition))
+    }
+}
+
+/// Returns the processes and hosts that a step acts on.
+pub(super) fn targets_of(verb: &Verb) -> [&[Target]; 2] {
+    use std::slice::from_ref;
+    match verb {
+        Verb::Kill(targets)
+        | Verb::Stop(targets, _)
+        | Verb::PowerOff(targets, _)
+        | Verb::Pause(targets)
+        | Verb::Resume(targets)
+        | Verb::Start(targets) => [targets, &[]],
+        Verb::Cut(cut) | Verb::Reset(cut) | Verb::Heal(scenario::Heal::Between(cut)) => [&cut.a, &cut.b],
+        Verb::Link(link) => [&link.from, &link.to],
+        Verb::Names(fault) => [&fault.at, &fault.of],
+        Verb::Intercept(intercept) => [&intercept.from, &intercept.to],
+        Verb::Wipe(node) => [from_ref(node), &[]],
+        Verb::Snapshot(snapshot) => [from_ref(&snapshot.node), &[]],
+        Verb::Restore(restore) => [from_ref(&restore.node), &[]],
+        Verb::Disk(fault) => [from_ref(&fault.node), &[]],
+        Verb::Clock(clock) => [from_ref(&clock.node), &[]],
+        _ => [&[], &[]],
     }
 }
 

@@ -120,6 +120,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::CommitWentBack => "committed an older offset",
         Mistake::Redelivery | Mistake::NotIdempotent => "processed a redelivered input again",
         Mistake::NotRetried => "never retried a failed request",
+        Mistake::NoTimeout => "waits for a call without a timeout",
         Mistake::CrashLoop => "crashes in a loop",
         Mistake::Exited => "exited and was not started again",
         Mistake::PollInterval => "exceeds max.poll.interval.ms",
@@ -148,6 +149,8 @@ fn dependency_fault(fault: DependencyFault) -> String {
         DependencyFault::CommitResponseLost => "commits, but its response is lost".to_owned(),
         DependencyFault::ResponseLost => "responds, but the response is lost".to_owned(),
         DependencyFault::RequestLost => "misses a request".to_owned(),
+        DependencyFault::Hung => "never answers a request".to_owned(),
+        DependencyFault::StatementFailed => "aborts a statement".to_owned(),
         DependencyFault::Status(status) => format!("answers a request with {status}"),
     }
 }

@@ -53,7 +53,7 @@ pub enum SimEventKind {
     Unauthorized(String),
     /// An intercept has acted on a request of this client or node, or on its response.
     Intercept(Box<crate::intercept::Hit>),
-    /// An intercept no longer keeps this node from getting responses.
+    /// An intercept no longer keeps this node or program waiting for responses.
     ObstructionEnded(crate::intercept::Obstruction),
     /// An intercept has let a request of this client pass, because Kafka cannot give it the intercept's error.
     NotInjected(crate::intercept::RuleId, crate::intercept::Impossible),

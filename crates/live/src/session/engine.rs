@@ -204,7 +204,7 @@ impl Journal {
             }
             (SimEventKind::Intercept(hit), ..) => {
                 let client = outside::client_id(&self.cluster, hit.client.0);
-                if let Some(text) = observer.intercepts.count(&hit) {
+                if let Some(text) = observer.intercepts.count(&hit, &client, scenario::ClusterId::FIRST) {
                     self.recording.on_hit(&client, &text, &hit);
                 }
                 self.events.publish(|| {

@@ -17,6 +17,8 @@ fn calls(api: ApiKey, seconds: &[f64], errors: &[ErrorCode]) -> CensusEntry {
         receiver: None,
         seconds: seconds.to_vec(),
         errors: errors.to_vec(),
+        subjects: Default::default(),
+        has_response: true,
     }
 }
 

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use world::{ProcEvent, ProgramEvent, SimEventKind};
 
-use super::case::Case;
-use super::journal::{RunId, Stamp};
+use super::case::{Case, Explanation};
+use super::journal::{Journal, RunId, Stamp};
 use crate::handling::DependencyFault;
+use crate::mistake::{Mistake, NEEDS_TIMEOUT};
 
 /// The number of incidents that one explanation names.
 const MAX_NAMED: usize = 3;
@@ -44,6 +45,7 @@ impl Incidents {
             SimEventKind::Proc(event) if event.ends_client() => {
                 self.end(process, None, Paused, now);
                 self.begin(process, None, Down, now);
+                self.end_hung_calls(process, now);
             }
             SimEventKind::Proc(ProcEvent::Started { .. }) if !self.servers.contains(process) => {
                 self.end(process, None, Down, now)
@@ -63,7 +65,8 @@ impl Incidents {
         fault: DependencyFault,
         now: Stamp,
     ) {
-        if self.lasting(dependency, client, fault).is_none() {
+        // Several calls can hang at the same time.
+        if fault == DependencyFault::Hung || self.lasting(dependency, client, fault).is_none() {
             self.all.push(Incident {
                 dependency: dependency.clone(),
                 client: client.cloned(),
@@ -92,11 +95,27 @@ impl Incidents {
         client: Option<&Arc<str>>,
         fault: DependencyFault,
     ) -> Option<&mut Incident> {
-        let last = self
-            .all
-            .iter_mut()
-            .rfind(|it| (it.fault, &it.dependency, it.client.as_ref()) == (fault, dependency, client));
-        last.filter(|incident| incident.until.is_none())
+        let mut lasting = self.all.iter_mut().filter(|it| it.until.is_none());
+        lasting.rfind(|it| (it.fault, &it.dependency, it.client.as_ref()) == (fault, dependency, client))
+    }
+
+    /// The end of a process closes its connections.
+    fn end_hung_calls(&mut self, process: &Arc<str>, now: Stamp) {
+        for call in self.all.iter_mut().filter(|it| it.fault == DependencyFault::Hung) {
+            if call.dependency == *process || call.client.as_ref() == Some(process) {
+                call.until.get_or_insert(now);
+            }
+        }
+    }
+
+    /// Returns the first call for which a program was still waiting when its time was over.
+    pub(super) fn hung_call(&self, journal: &Journal) -> Option<&Incident> {
+        let stop = journal.stopped_at?;
+        self.all.iter().find(|it| {
+            it.fault == DependencyFault::Hung
+                && it.client.as_ref().is_some_and(|client| journal.latest.contains_key(client))
+                && it.until.is_none_or(|end| end > stop)
+        })
     }
 }
 
@@ -111,12 +130,36 @@ impl Incident {
             DependencyFault::CommitResponseLost => format!("the response of {name} to a COMMIT was lost"),
             DependencyFault::ResponseLost => format!("a response of {name} was lost"),
             DependencyFault::RequestLost => format!("a request to {name} was lost"),
+            DependencyFault::Hung => format!("a request to {name} had no response"),
+            DependencyFault::StatementFailed => format!("{name} aborted a statement"),
             DependencyFault::Status(status) => format!("a request to {name} got the status {status}"),
         }
     }
 }
 
 impl<'a> Case<'a> {
+    /// Adds to the explanation of a stall or a missing result that the program still waits for a call, if it does.
+    pub(super) fn with_hung_call(&self, mut explanation: Explanation) -> Explanation {
+        use Mistake::{AcceptedDespiteFault, CommitDespiteFault, NotRetried, PollInterval, Slow, Unknown};
+        let Some(Incident { dependency, client: Some(client), from, .. }) =
+            self.shared.incidents.hung_call(self.journal)
+        else {
+            return explanation;
+        };
+
+        let at = self.time(*from);
+        explanation.facts +=
+            &format!(" {client} still waits for the call that it made to {dependency} at {at}.");
+        match explanation.mistake {
+            // A blocked thread looks like each of these.
+            Unknown | Slow | PollInterval | NotRetried | CommitDespiteFault | AcceptedDespiteFault => {
+                explanation.mistake = Mistake::NoTimeout
+            }
+            _ => explanation.facts += &format!(" {NEEDS_TIMEOUT}"),
+        }
+        explanation
+    }
+
     /// Returns the first incidents in a period that can have affected a run, or any run. Without `until`, the period
     /// lasts until the program was stopped.
     pub(super) fn incidents(

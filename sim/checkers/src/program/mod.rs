@@ -301,7 +301,20 @@ impl Programs {
     ) {
         let now = self.shared.tick(at);
         self.shared.incidents.begin(dependency, Some(client), fault, now);
-        self.shared.incidents.end(dependency, Some(client), fault, now);
+        if fault != DependencyFault::Hung {
+            self.shared.incidents.end(dependency, Some(client), fault, now);
+        }
+    }
+
+    /// Records that the process `client` has closed a connection on which a call was hanging.
+    pub fn on_hung_call_closed(&mut self, client: &Arc<str>, dependency: &Arc<str>, at: SimTime) {
+        let now = self.shared.tick(at);
+        self.shared.incidents.end(dependency, Some(client), DependencyFault::Hung, now);
+    }
+
+    /// Returns true if a program was still waiting for a hung call when its time was over.
+    pub fn has_hung_call(&self, program: &str) -> bool {
+        self.journals.iter().any(|it| it.name == program && self.shared.incidents.hung_call(it).is_some())
     }
 
     /// Records that the last run of a results command has failed, so that the delivery cannot be judged.

@@ -245,6 +245,7 @@ impl RunHistory {
                 let request = match api {
                     Api::Kafka(_) | Api::MetadataFetch => &format!("a {api} request"),
                     Api::SqlCommit => "a database commit",
+                    Api::SqlWrite => "a database write",
                     Api::HttpRequest => "an HTTP request",
                     Api::TcpWrite => "a TCP write",
                     Api::OutputWrite => "a write to the output",

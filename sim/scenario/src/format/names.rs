@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use wire::sorted::{SortedMap, SortedSet};
+use world::intercept::Api;
 
 use super::build::check_topic_name;
 use super::condition::ClientClass;
@@ -32,6 +33,10 @@ pub enum Target {
     FollowerOf(String, i32),
     /// The coordinator of a group or a transactional id.
     CoordinatorOf(String),
+    /// The process that sent the first hit of the latest intercept with this name.
+    SenderOf(String),
+    /// The node or program to which that request went.
+    ReceiverOf(String),
     /// The active controller.
     ActiveController,
     /// The active controller of a named cluster.
@@ -52,6 +57,8 @@ impl std::fmt::Display for Target {
             Target::LeaderOf(t, p) => write!(f, "the leader of {t}-{p}"),
             Target::FollowerOf(t, p) => write!(f, "a follower of {t}-{p}"),
             Target::CoordinatorOf(g) => write!(f, "the coordinator of {g}"),
+            Target::SenderOf(intercept) => write!(f, "the sender of {intercept}"),
+            Target::ReceiverOf(intercept) => write!(f, "the receiver of {intercept}"),
             Target::Rack(rack) => write!(f, "rack {rack}"),
             Target::ActiveController => f.write_str("the active controller"),
             Target::ActiveControllerOf(cluster) => write!(f, "the active controller of {cluster}"),
@@ -73,6 +80,13 @@ const REF: Object = Object {
              `__cluster_metadata-0`, it is the first running controller that is not the active one.",
         ),
         opt("coordinator_of", Schema::Text, "The coordinator of a consumer group or a transactional id."),
+        opt(
+            "receiver_of",
+            Schema::Text,
+            "The node or program that received the first request on which an intercept acted. Give the name \
+             from the intercept's `as`. If there was no such request, the step does nothing.",
+        ),
+        opt("sender_of", Schema::Text, "Like `receiver_of`, but the instance or node that sent the request."),
         opt(
             "controller",
             Schema::Text,
@@ -104,6 +118,13 @@ pub(crate) const SIDE: Schema = TARGETS;
 /// Names that a process of the scenario cannot have.
 pub const RESERVED: [&str; 9] =
     ["brokers", "controllers", LAB, "rest", "all", "everything", "none", "topic-maker", "final-reader"];
+
+/// Shows of which kind the sender and the receiver of an intercept's requests are.
+#[derive(Clone, Copy)]
+pub(crate) struct InterceptRoute {
+    pub api: Api,
+    pub is_between_nodes: bool,
+}
 
 /// The names in scope while the steps are parsed.
 pub(crate) struct Names<'a> {
@@ -140,6 +161,8 @@ pub(crate) struct Names<'a> {
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
     pub intercepts: SortedSet<String>,
+    /// Has only those intercepts whose steps are in the same text.
+    pub intercept_routes: SortedMap<String, InterceptRoute>,
     /// Log directories of each node.
     pub log_dirs: Vec<(String, Vec<String>)>,
     /// Byte offsets of the file's line breaks, in ascending order.
@@ -209,6 +232,7 @@ impl<'a> Names<'a> {
             background: SortedSet::new(),
             snapshots: SortedSet::new(),
             intercepts: SortedSet::new(),
+            intercept_routes: SortedMap::default(),
             log_dirs: nodes().map(|(cluster, n)| (n.name.clone(), cluster.log_dirs(n))).collect(),
             line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             variants,
@@ -238,6 +262,10 @@ impl<'a> Names<'a> {
     pub(crate) fn selects_nodes(&self, target: &Target) -> bool {
         match target {
             Target::Name(name) => self.is_of_nodes(name),
+            Target::SenderOf(name) => self.intercept_routes.get(name).is_some_and(|it| it.is_between_nodes),
+            Target::ReceiverOf(name) => {
+                self.intercept_routes.get(name).is_none_or(|it| it.api.kafka().is_some())
+            }
             other => !matches!(other, Target::OutsideClient(_)),
         }
     }
@@ -374,10 +402,13 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
     if let Some(id) = tree.integer() {
         return node_with_id(id, tree, names);
     }
+    if let Some(end) = end_of_hit(tree, names)? {
+        return Ok(end);
+    }
     let [entry] = tree.entries() else {
-        return Err(tree
-            .error("a node reference has exactly one key")
-            .help("one of leader_of, follower_of, coordinator_of, controller, rack"));
+        return Err(tree.error("a node reference has exactly one key").help(
+            "one of leader_of, follower_of, coordinator_of, controller, rack, receiver_of, sender_of",
+        ));
     };
     let text = read::text(&entry.value)?;
     Ok(match entry.key.as_str() {
@@ -405,6 +436,37 @@ pub(crate) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
             .quorum_cluster(&entry.value, text == "active")?
             .map_or(Target::ActiveController, Target::ActiveControllerOf),
     })
+}
+
+/// Parses a reference to an intercept of an earlier step.
+pub(crate) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
+    let name = read::string(tree)?;
+    if names.intercepts.contains(&name) {
+        return Ok(name);
+    }
+    let known: Vec<&str> = names.intercepts.iter().map(String::as_str).collect();
+    let help = suggestion(&name, &known)
+        .unwrap_or_else(|| format!("add \"as\": \"{name}\" to the step with \"intercept\""));
+    Err(tree.error(format!("no earlier step has an intercept \"{name}\"")).help(help))
+}
+
+/// Parses `sender_of` or `receiver_of`. Returns `None` for anything else.
+pub(crate) fn end_of_hit(tree: &Tree, names: &Names<'_>) -> Result<Option<Target>, Diagnostic> {
+    match tree.entries() {
+        [entry] if entry.key == "sender_of" => {
+            Ok(Some(Target::SenderOf(intercept_name(&entry.value, names)?)))
+        }
+        [entry] if entry.key == "receiver_of" => {
+            let name = intercept_name(&entry.value, names)?;
+            match names.intercept_routes.get(&name).filter(|route| route.api.is_write()) {
+                Some(route) => Err(tree
+                    .error(format!("the intercept {name} acts on {}, which has no receiver", route.api))
+                    .help("use \"sender_of\"")),
+                None => Ok(Some(Target::ReceiverOf(name))),
+            }
+        }
+        _ => Ok(None),
+    }
 }
 
 fn node_with_id(id: i64, tree: &Tree, names: &Names<'_>) -> Result<Target, Diagnostic> {
@@ -467,6 +529,11 @@ pub(crate) fn only_nodes(
     names: &Names<'_>,
 ) -> Result<Vec<Target>, Diagnostic> {
     for target in &all {
+        if matches!(target, Target::SenderOf(_) | Target::ReceiverOf(_)) && !names.selects_nodes(target) {
+            return Err(tree
+                .error(format!("{target} is a client, expected a node"))
+                .help("to end a client, use kill"));
+        }
         if let Target::Name(name) | Target::OutsideClient(name) = target
             && (names.clients.contains(name) || matches!(target, Target::OutsideClient(_)))
         {

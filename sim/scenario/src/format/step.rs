@@ -2,7 +2,7 @@
 
 use wire::sorted::SortedSet;
 
-use super::names::Names;
+use super::names::{InterceptRoute, Names};
 use super::placement;
 use super::values::strings;
 use super::verbs::{VERB_KEYS, VERBS, Verb, VerbInput, VerbSpec, keys};
@@ -164,8 +164,11 @@ pub(crate) fn step(
 fn define_alias(name: &str, verb: &Verb, names: &mut Names<'_>) {
     let are_nodes = |targets: &[crate::Target]| targets.iter().all(|target| names.selects_nodes(target));
     let is_of_nodes = match verb {
-        Verb::Intercept(_) => {
+        Verb::Intercept(intercept) => {
             names.intercepts.insert(name.to_owned());
+            let route =
+                InterceptRoute { api: intercept.apis[0], is_between_nodes: intercept.is_between_nodes };
+            names.intercept_routes.insert(name.to_owned(), route);
             return;
         }
         Verb::Kill(targets)

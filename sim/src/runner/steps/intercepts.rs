@@ -1,8 +1,8 @@
 //! The verbs `intercept` and `release`: turns a step into a rule for the environment.
 
 use scenario::{Client, Intercept, Scenario, Step, Target, Verb};
-use world::ProcId;
 use world::intercept::{Control, Filter, Rule, RuleId};
+use world::{ProcId, SimTime};
 
 use crate::observer::intercepts::Entry;
 use crate::runner::environment::capabilities::any_verb;
@@ -50,24 +50,21 @@ impl ScenarioRunner {
                 .try_map(|victims| self.intercepted_processes(probe, intercept, victims))?,
         };
 
-        let requests = describe_requests(intercept);
-        let action = match intercept.is_between_nodes {
-            true => intercept.action.describe_between_nodes(),
-            false => intercept.action.describe(intercept.apis[0]),
-        };
+        let entry = Entry { receivers, ..new_entry(step, intercept) };
         let name = step.alias.as_ref().map_or(String::new(), |name| format!(" as {name}"));
-        self.log_step(env.now(), step, format!("intercept {requests}{name}: {action}"));
-        let entry = Entry {
-            name: step.alias.clone(),
-            requests,
-            action,
-            optional: intercept.optional,
-            receivers,
-            hits: 0,
-            not_injected: None,
-        };
+        self.log_step(env.now(), step, format!("intercept {}{name}: {}", entry.requests, entry.action));
         self.observer.intercepts.0.push(entry);
         control(env, Control::Add(Box::new(rule)))
+    }
+
+    /// Passes over a step that aims at an intercept without a hit. Later steps can still use the name in its `as`.
+    pub(super) fn skip_step(&mut self, now: SimTime, step: &Step, reason: &TargetError) {
+        self.log_step(now, step, format!("skip \"{}\": {reason}", step.verb.word()));
+        if let Verb::Intercept(intercept) = &step.verb {
+            self.observer.intercepts.0.push(Entry { optional: true, ..new_entry(step, intercept) });
+        } else if let Some(alias) = &step.alias {
+            self.aliases.insert(alias.clone(), Vec::new());
+        }
     }
 
     /// Resolves the conditions of an intercept. `receivers` is empty for requests from clients to brokers.
@@ -83,6 +80,7 @@ impl ScenarioRunner {
             is_between_nodes: intercept.is_between_nodes,
             topic: intercept.topic.clone(),
             group: intercept.group.clone(),
+            follows_retries: intercept.follows_retries,
             ..Filter::default()
         };
 
@@ -245,6 +243,23 @@ impl ScenarioRunner {
     }
 }
 
+fn new_entry(step: &Step, intercept: &Intercept) -> Entry {
+    let action = match intercept.is_between_nodes {
+        true => intercept.action.describe_between_nodes(),
+        false => intercept.action.describe(intercept.apis[0]),
+    };
+    Entry {
+        name: step.alias.clone(),
+        requests: describe_requests(intercept),
+        action,
+        optional: intercept.optional,
+        receivers: Vec::new(),
+        hits: 0,
+        first_hit: None,
+        not_injected: None,
+    }
+}
+
 fn control<E: Environment>(env: &mut E, control: Control) -> Result<(), RunFailure> {
     env.intercept(control).map_err(|error| RunFailure::in_verb("intercept", error))
 }
@@ -262,6 +277,7 @@ fn describe_requests(intercept: &Intercept) -> String {
     let times = match intercept.times {
         Some(1) => None,
         Some(times) => Some(format!("{times} times")),
+        None if intercept.follows_retries => Some("with its retries".to_owned()),
         None => Some("always".to_owned()),
     };
     let skip = (intercept.skip > 0).then(|| format!("skip {}", intercept.skip));

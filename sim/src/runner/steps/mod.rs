@@ -82,6 +82,11 @@ impl ScenarioRunner {
         step: &Step,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
+        if let Some(reason) = self.missing_hit(&step.verb) {
+            self.skip_step(env.now(), step, &reason);
+            return Ok(());
+        }
+
         if let Some(simulation) = env.simulator() {
             self.inspect_before(simulation.world(), step);
             // The step may remove the cause of a failure that has just happened.

@@ -212,7 +212,13 @@ impl ScenarioRunner {
                         names.extend(self.clients_in_rack(rack));
                     }
                     for name in names {
-                        hosts.push(probe.host(&name).ok_or(TargetError::NotStarted(name))?);
+                        let outside = || {
+                            matches!(target, Target::SenderOf(_))
+                                .then(|| probe.outside_client(&name))
+                                .flatten()
+                        };
+                        let host = probe.host(&name).or_else(outside);
+                        hosts.push(host.ok_or(TargetError::NotStarted(name))?);
                     }
                 }
             }

@@ -38,6 +38,7 @@ impl ScenarioRunner {
         let in_world = Witness::World { otherwise: Unapplied::HitNothing };
 
         Some(match verb {
+            _ if self.missing_hit(verb).is_some() => Witness::Skipped,
             // A roll counts as one fault.
             Verb::Kill(_) | Verb::Stop(..) if self.is_in_roll() => return None,
             Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::PowerOff(targets, _) => {
@@ -90,6 +91,10 @@ impl ScenarioRunner {
     pub(super) fn warn_of_needless_repair(&mut self, world: &World, step: &Step) {
         // An experiment leaves faults out on purpose.
         if self.in_chaos || self.has_left_story() || self.scenario.is_generated {
+            return;
+        }
+        // Whether an intercept has a hit, and the fault that aims at it takes place, can depend on the seed.
+        if self.observer.faults.has_skipped() {
             return;
         }
         let Some(reason) = self.why_nothing_to_repair(world, &step.verb) else { return };

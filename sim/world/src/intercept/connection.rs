@@ -9,7 +9,7 @@ use super::effect::Effect;
 use super::error_response::{can_fail, error_frame, fail_applied};
 use super::possible::{Impossible, further_errors, stage_of};
 use super::request::{FetchSession, Header, Request};
-use super::rule::{Action, Api, Hit, Receiver, Rule, RuleId, Stage};
+use super::rule::{Action, Api, Hit, Receiver, RetryKey, Rule, RuleId, Stage};
 use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Obstruction, Output, Shared};
 use crate::{ProcId, SimTime};
 
@@ -296,9 +296,11 @@ impl Connection {
         let api = request.header.api;
         let kind = CallKind { client: self.client, api: Api::Kafka(api), receiver: None };
         if let Some(implied) = request.implied_api() {
-            cx.shared.count_call(cx.now, CallKind { api: Api::Kafka(implied), ..kind });
+            cx.shared.count_call(cx.now, CallKind { api: Api::Kafka(implied), ..kind }, Some(request));
         }
-        let Some(errors) = cx.shared.count_call(cx.now, kind).filter(|_| can_fail(api)) else { return };
+        let Some(errors) = cx.shared.count_call(cx.now, kind, Some(request)).filter(|_| can_fail(api)) else {
+            return;
+        };
         let new = further_errors(request, &self.classic_member, |code| errors.contains(&code));
         errors.extend(new);
     }
@@ -341,7 +343,8 @@ impl Connection {
                     action => self.can_apply(action, request),
                 }
         };
-        let claim = rules.claim(matches, |rule| {
+        let key = RetryKey::Kafka(self.receiver, self.broker_process);
+        let claim = rules.claim(Some(key), matches, |rule| {
             let Action::Error(codes) = &rule.action else { return Some(rule.action.clone()) };
             let action = self.first_possible(codes.iter().copied().filter(has_place), request)?;
             if let Err(reason) = action

@@ -25,9 +25,9 @@ impl Context<'_> {
     pub fn apply(&mut self, hit: Hit, receiver: Option<ProcId>, has_response: bool) -> Effect {
         self.out.push(Output::Hit(hit.clone()));
         match hit.action {
-            Action::Drop { close: false, .. } => Effect::Silenced,
+            Action::Drop { close: false, .. } | Action::Hang(_) => Effect::Silenced,
             Action::Drop { .. } | Action::Error(_) | Action::Status(_) => Effect::Lost,
-            Action::ErrorAfterApplying(_) => Effect::Passes,
+            Action::ErrorAfterApplying(_) | Action::SqlState(_) => Effect::Passes,
             Action::Hold(_) => Effect::Held { until: None },
             Action::Delay { by, .. } => self.delay(by),
             Action::Process { stage, fault, ref victim } => {

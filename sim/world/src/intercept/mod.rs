@@ -22,6 +22,7 @@ mod nodes;
 mod possible;
 mod request;
 mod rule;
+mod sqlstate;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -41,6 +42,7 @@ use request::Topics;
 pub use request::{client_apis, names_group, names_topic};
 use rule::Rules;
 pub use rule::{Action, Api, Filter, Hit, ProcessFault, Receiver, Rule, RuleId, Stage, Victim};
+pub use sqlstate::SqlState;
 use stream::Stream;
 pub(crate) use writes::NextWrite;
 
@@ -105,6 +107,7 @@ pub enum Input {
 pub enum Control {
     Add(Box<Rule>),
     /// Ends a rule: delivers what it holds, closes the connections that it silenced, and resumes what it paused.
+    /// An [`Action::Hang`] outlasts its rule.
     End(RuleId),
     EndAll,
 }

@@ -57,6 +57,8 @@ impl Api {
 ///
 /// It begins with a hit, and ends with the next response or with the rule. The action does not say how long that takes:
 /// the sender of a held request gives up after its own timeout, and its retry may pass.
+///
+/// Between programs, it is one connection with an [`Action::Hang`], and ends when the sender closes that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Obstruction {
     pub rule: RuleId,

@@ -134,6 +134,24 @@ impl<'a> Request<'a> {
         }
     }
 
+    /// Returns the topics of a Produce, or the group of a commit or a heartbeat.
+    pub fn subjects<'s>(&'s self, topics: &'s Topics) -> Vec<&'s str> {
+        match &self.body {
+            Some(AnyRequest::Produce(r)) => {
+                let names = r
+                    .topic_data
+                    .iter()
+                    .map(|t| topics.names.get(&t.topic_id).map_or(&*t.name, String::as_str));
+                names.filter(|name| !name.is_empty()).collect()
+            }
+            Some(AnyRequest::OffsetCommit(r)) => vec![&*r.group_id],
+            Some(AnyRequest::TxnOffsetCommit(r)) => vec![&*r.group_id],
+            Some(AnyRequest::Heartbeat(r)) => vec![&*r.group_id],
+            Some(AnyRequest::ConsumerGroupHeartbeat(r)) => vec![&*r.group_id],
+            _ => Vec::new(),
+        }
+    }
+
     pub fn has_topic(&self, topic: &str, topics: &Topics, session: &FetchSession) -> bool {
         let is =
             |name: &str, id: Uuid| name == topic || topics.names.get(&id).is_some_and(|name| name == topic);

@@ -1,10 +1,12 @@
 //! Rules: which requests they select, what happens to those, and how often.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 
+use super::SqlState;
 use crate::ProcId;
 use crate::time::Duration;
 
@@ -31,6 +33,8 @@ pub enum Api {
     MetadataFetch,
     /// The request to PostgreSQL that commits a write.
     SqlCommit,
+    /// A statement to PostgreSQL that writes, inside or outside a transaction.
+    SqlWrite,
     HttpRequest,
     /// A write of the program that has connected. Its response is the next write of the other.
     TcpWrite,
@@ -41,7 +45,7 @@ pub enum Api {
 }
 
 impl Api {
-    pub const BETWEEN_PROGRAMS: [Api; 3] = [Api::SqlCommit, Api::HttpRequest, Api::TcpWrite];
+    pub const BETWEEN_PROGRAMS: [Api; 4] = [Api::SqlCommit, Api::SqlWrite, Api::HttpRequest, Api::TcpWrite];
     pub const WRITES: [Api; 2] = [Api::OutputWrite, Api::FileWrite];
 
     pub fn name(self) -> &'static str {
@@ -49,6 +53,7 @@ impl Api {
             Api::Kafka(key) => key.name(),
             Api::MetadataFetch => "metadata Fetch",
             Api::SqlCommit => "SqlCommit",
+            Api::SqlWrite => "SqlWrite",
             Api::HttpRequest => "HttpRequest",
             Api::TcpWrite => "TcpWrite",
             Api::OutputWrite => "OutputWrite",
@@ -101,6 +106,8 @@ pub struct Filter {
     pub receivers: Option<Vec<ProcId>>,
     pub topic: Option<String>,
     pub group: Option<String>,
+    /// Whether only the retries of the first hit match after it.
+    pub follows_retries: bool,
 }
 
 impl Filter {
@@ -129,6 +136,8 @@ pub enum Action<P = ProcId> {
         stage: Stage,
         close: bool,
     },
+    /// Loses the frame between two programs. The connection delivers nothing from then on, even after the rule has ended.
+    Hang(Stage),
     /// Responds with the first of these errors that Kafka can return to the request, which the broker never gets. A
     /// [`Hit`] has only that error.
     Error(Vec<ErrorCode>),
@@ -136,6 +145,8 @@ pub enum Action<P = ProcId> {
     ErrorAfterApplying(ErrorCode),
     /// Responds with this status to an HTTP request, which the receiver never gets, and closes the connection.
     Status(u16),
+    /// Makes a statement fail in PostgreSQL, and puts this error into the response.
+    SqlState(&'static SqlState),
     Delay {
         stage: Stage,
         by: Nanos,
@@ -172,10 +183,11 @@ impl<P> Action<P> {
     pub fn stage(&self) -> Stage {
         match self {
             Action::Error(_) | Action::Status(_) => Stage::Request,
-            Action::ErrorAfterApplying(_) => Stage::Response,
+            Action::ErrorAfterApplying(_) | Action::SqlState(_) => Stage::Response,
             Action::Drop { stage, .. }
             | Action::Delay { stage, .. }
             | Action::Hold(stage)
+            | Action::Hang(stage)
             | Action::Process { stage, .. } => *stage,
         }
     }
@@ -189,6 +201,8 @@ impl<P> Action<P> {
             Action::Delay { stage, by } => Action::Delay { stage, by },
             Action::Status(status) => Action::Status(status),
             Action::Hold(stage) => Action::Hold(stage),
+            Action::Hang(stage) => Action::Hang(stage),
+            Action::SqlState(state) => Action::SqlState(state),
             Action::Process { stage, fault, ref victim } => {
                 let victim = match victim {
                     Victim::Sender => Victim::Sender,
@@ -205,7 +219,7 @@ impl Action {
     /// Returns true if the action loses the frame of its stage, and with it the rest of the connection.
     pub(super) fn loses_frame(&self, sender: ProcId, receiver: Receiver) -> bool {
         match self {
-            Action::Drop { .. } => true,
+            Action::Drop { .. } | Action::Hang(_) => true,
             Action::Process { fault: ProcessFault::Kill, victim, .. } => {
                 victim.includes_an_end(sender, receiver)
             }
@@ -262,6 +276,8 @@ impl<P: fmt::Display> Action<P> {
         match self {
             Action::Drop { close: true, .. } => format!("drop the {frame} and close the connection"),
             Action::Drop { close: false, .. } => format!("drop the {frame} and all that follows it"),
+            Action::Hang(_) => format!("drop the {frame} and never close the connection"),
+            Action::SqlState(state) => format!("fail the statement with {} ({})", state.code, state.name),
             Action::Error(codes) => {
                 let names: Vec<&str> = codes.iter().map(|code| code.name()).collect();
                 format!("respond with {}", names.join(" or "))
@@ -308,26 +324,47 @@ impl Hit {
     }
 }
 
-/// The rules in the order in which they were added. Their `skip` and `times` count down.
+/// What a request has in common with its retries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RetryKey {
+    /// Only the receiver, since a client batches anew for a retry. With several clusters, it takes the process to tell.
+    Kafka(Receiver, Option<ProcId>),
+    /// A hash of the method, the URL and the body.
+    Http(blake3::Hash),
+}
+
+/// The request whose retries a rule follows.
+#[derive(Clone, Debug)]
+struct Followed {
+    key: RetryKey,
+    /// The claims that were not refunded, at least one.
+    claims: u64,
+}
+
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rules(Vec<Rule>);
+pub(super) struct Rules {
+    /// In the order in which they were added. Their `skip` and `times` count down.
+    all: Vec<Rule>,
+    followed: BTreeMap<RuleId, Followed>,
+}
 
 impl Rules {
     pub fn add(&mut self, rule: Rule) {
-        self.0.push(rule);
+        self.all.push(rule);
     }
 
     pub fn remove(&mut self, has_ended: impl Fn(RuleId) -> bool) {
-        self.0.retain(|rule| !has_ended(rule.id));
+        self.all.retain(|rule| !has_ended(rule.id));
+        self.followed.retain(|id, _| !has_ended(*id));
     }
 
     pub fn all(&self) -> impl Iterator<Item = &Rule> {
-        self.0.iter()
+        self.all.iter()
     }
 
     /// Returns the rules that have hits left.
     pub fn active(&self) -> impl Iterator<Item = &Rule> {
-        self.0.iter().filter(|rule| rule.times != Some(0))
+        self.all.iter().filter(|rule| rule.times != Some(0))
     }
 
     /// Returns true if a rule that has hits left satisfies `test`.
@@ -337,18 +374,28 @@ impl Rules {
 
     /// Returns the first rule that acts on a request, and uses up one of its hits. Earlier rules that match count the
     /// request as skipped; later ones do not see it. `resolve` returns what a rule does to this request, if anything.
+    /// A rule that follows retries does not see a request without a `key`.
     pub fn claim(
         &mut self,
+        key: Option<RetryKey>,
         matches: impl Fn(&Rule) -> bool,
         mut resolve: impl FnMut(&Rule) -> Option<Action>,
     ) -> Option<(RuleId, Action)> {
-        for rule in self.0.iter_mut().filter(|rule| rule.times != Some(0) && matches(rule)) {
+        for rule in self.all.iter_mut().filter(|rule| rule.times != Some(0) && matches(rule)) {
+            let is_followed = |key| self.followed.get(&rule.id).is_none_or(|first| first.key == key);
+            if rule.filter.follows_retries && !key.is_some_and(is_followed) {
+                continue;
+            }
             if rule.skip > 0 {
                 rule.skip -= 1;
                 continue;
             }
+
             let Some(action) = resolve(rule) else { continue };
             rule.times = rule.times.map(|times| times - 1);
+            if let Some(key) = key.filter(|_| rule.filter.follows_retries) {
+                self.followed.entry(rule.id).or_insert(Followed { key, claims: 0 }).claims += 1;
+            }
             return Some((rule.id, action));
         }
         None
@@ -356,8 +403,14 @@ impl Rules {
 
     /// Returns the hit that [`claim`](Self::claim) used up for a response that never came, or that it cannot act on.
     pub fn refund(&mut self, id: RuleId) {
-        if let Some(rule) = self.0.iter_mut().find(|rule| rule.id == id) {
+        if let Some(rule) = self.all.iter_mut().find(|rule| rule.id == id) {
             rule.times = rule.times.map(|times| times + 1);
+        }
+        if let Some(followed) = self.followed.get_mut(&id) {
+            followed.claims -= 1;
+            if followed.claims == 0 {
+                self.followed.remove(&id);
+            }
         }
     }
 }

@@ -29,8 +29,10 @@ impl Context<'_> {
     pub(super) fn on_writes(&mut self, client: ProcId, api: Api, count: u64) {
         let matches = |rule: &Rule| selects(rule, client, api);
         for _ in 0..count {
-            self.shared.count_call(self.now, CallKind { client, api, receiver: None });
-            if let Some((rule, action)) = self.shared.rules.claim(matches, |rule| Some(rule.action.clone())) {
+            self.shared.count_call(self.now, CallKind { client, api, receiver: None }, None);
+            if let Some((rule, action)) =
+                self.shared.rules.claim(None, matches, |rule| Some(rule.action.clone()))
+            {
                 self.apply(Hit { rule, client, receiver: Receiver::Host, api, action }, None, false);
             }
         }

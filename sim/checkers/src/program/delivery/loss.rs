@@ -58,6 +58,7 @@ impl<'a> Case<'a> {
             .or_else(|| self.explain_retried(results, assessment, &gap))
             .unwrap_or_else(|| self.adapt_to_share_group(input, self.explain_missing(input, &gap)))
             .diagnosed(diagnosis);
+        let explanation = self.with_hung_call(explanation);
         explanation.finding(Checker::MissingResult, self.subject(), &headline).add_with(findings, &|| {
             Handling { is_partial: !is_nowhere, ..self.input_handling(input, &assessment.traces, None) }
         });

@@ -151,7 +151,8 @@ impl<'a> Case<'a> {
 
         let (name, shortfall) = (self.names.format(message), self.shortfall(results, assessment));
         let headline = format!("{name} {shortfall}. {}.", self.exchange(request));
-        let finding = explanation.finding(Checker::MissingResult, self.subject(), &headline);
+        let finding =
+            self.with_hung_call(explanation).finding(Checker::MissingResult, self.subject(), &headline);
         finding.add_with(findings, &|| self.request_handling(message, request, assessment));
     }
 
@@ -271,7 +272,8 @@ impl<'a> Case<'a> {
         } else if last.status().is_none() && last.last_act().at.time > last.sent.at.time + OVERTAKEN_AFTER {
             facts += " If it is only too slow, lower the rate.";
         }
-        Some(Mistake::Unknown.because(facts).finding(Checker::NoProgress, self.subject(), &headline))
+        let explanation = self.with_hung_call(Mistake::Unknown.because(facts));
+        Some(explanation.finding(Checker::NoProgress, self.subject(), &headline))
     }
 
     /// Returns the reason why the requests have checked nothing.

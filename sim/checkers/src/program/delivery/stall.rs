@@ -60,7 +60,7 @@ impl Case<'_> {
                     down => format!("the cluster had failed over, with {down} still down"),
                 };
                 let headline = format!("{name} had not caught up {waited} s after {start}: {left}.");
-                (headline, self.explain_stall(first, results, until))
+                (headline, self.with_hung_call(self.explain_stall(first, results, until)))
             }
             Ending::Ongoing => (
                 format!("{name} has not caught up: {left}."),

@@ -2,9 +2,8 @@
 
 use super::{EventFilter, SUBJECTS, Subject, mirror};
 use crate::diagnostic::Diagnostic;
-use crate::format::names::{Names, target};
+use crate::format::names::{Names, intercept_name, target};
 use crate::format::values::parse_partition;
-use crate::format::verbs::intercept_name;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 

@@ -22,7 +22,6 @@ pub(crate) use disks::cluster_id;
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
 pub use expect::Expect;
 pub use intercept::Intercept;
-pub(crate) use intercept::intercept_name;
 pub use members::RemoveMember;
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;

@@ -8,6 +8,7 @@ use httparse::{EMPTY_HEADER, Header, Status};
 use super::protocol::{Meaning, NoPart, Part};
 use crate::intercept::Api;
 
+const LINE_BREAK_BYTES: u64 = 2;
 const MAX_HEADERS: usize = 256;
 /// Servers refuse far shorter heads.
 const MAX_HEAD_BYTES: usize = 1 << 20;
@@ -20,6 +21,8 @@ pub struct Http {
     responses: Messages,
     /// For each request without a response, whether its method is HEAD.
     is_head: VecDeque<bool>,
+    /// Has what has arrived of the current request, for [`Part::fingerprint`].
+    hasher: Box<blake3::Hasher>,
 }
 
 /// The position in one direction.
@@ -61,15 +64,40 @@ impl Http {
     }
 
     pub fn request(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
-        if self.requests.next != Next::Head {
-            return self.requests.body(bytes);
-        }
+        let position = self.requests.next;
+        let mut part = match position {
+            Next::Head => self.request_head(bytes)?,
+            _ => self.requests.body(bytes)?,
+        };
+
+        // A retry may divide the same body into other chunks.
+        let content = match position {
+            Next::Body(left) => left,
+            Next::Chunk(left) => left.saturating_sub(LINE_BREAK_BYTES),
+            _ => 0,
+        };
+        self.hasher.update(&bytes[..content.min(part.len as u64) as usize]);
+        part.fingerprint = part.is_last.then(|| self.hasher.finalize());
+        Ok(part)
+    }
+
+    fn request_head(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
         let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
         let len = complete(request.parse(bytes), bytes)?;
         if request.method == Some("CONNECT") {
             return Err(NoPart::OtherProtocol);
         }
+
+        self.hasher.reset();
+        for field in [
+            request.method.map(str::as_bytes),
+            header(request.headers, "host"),
+            request.path.map(str::as_bytes),
+        ] {
+            self.hasher.update(field.unwrap_or_default()).update(b"\n");
+        }
+
         self.is_head.push_back(request.method == Some("HEAD"));
         let body = declared_body(request.headers)?.unwrap_or(Next::Head);
         let mut part = self.requests.advance(len, body, Meaning::requests(Api::HttpRequest, 1));
@@ -110,7 +138,7 @@ impl Messages {
             Next::Chunk(left) => (left as usize, Next::ChunkSize),
             Next::ChunkSize => match complete(httparse::parse_chunk_size(bytes), bytes)? {
                 (len, 0) => (len, Next::Trailers),
-                (len, size) => (len, Next::Chunk(size.saturating_add(2))),
+                (len, size) => (len, Next::Chunk(size.saturating_add(LINE_BREAK_BYTES))),
             },
             Next::Trailers => {
                 let mut trailers = [EMPTY_HEADER; MAX_HEADERS];
@@ -123,7 +151,8 @@ impl Messages {
     }
 
     fn advance(&mut self, len: usize, next: Next, meaning: Meaning) -> Part {
-        let part = Part { len, exchange: self.completed, meaning, is_last: next == Next::Head };
+        let part =
+            Part { exchange: self.completed, meaning, is_last: next == Next::Head, ..Part::opaque(len) };
         self.next = next;
         self.completed += u64::from(part.is_last);
         part

@@ -7,6 +7,7 @@ mod http;
 mod postgres;
 mod protocol;
 mod sql;
+mod sql_error;
 mod sql_functions;
 #[cfg(test)]
 mod tests;
@@ -17,8 +18,8 @@ use bytes::{Bytes, BytesMut};
 use wire::Rope;
 
 use super::effect::Effect;
-use super::rule::{Action, Api, Hit, Receiver, Rule, Stage};
-use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Output, RuleId};
+use super::rule::{Action, Api, Hit, Receiver, RetryKey, Rule, Stage};
+use super::{CallKind, ConnKey, Context, Expiry, MAX_QUEUED_BYTES, Obstruction, Output, RuleId};
 use crate::{ProcId, SimTime};
 use protocol::{Meaning, Part, Protocol, Side};
 
@@ -48,6 +49,8 @@ enum State {
     },
     /// Nothing more is delivered until this rule ends.
     Silent(RuleId),
+    /// Nothing more is delivered, and only the client ends the connection.
+    Hung(Obstruction),
     Ended,
 }
 
@@ -98,6 +101,18 @@ impl Direction {
         self.queue.push_back(Queued { part: Part::opaque(bytes.len()), bytes, begins_write: false });
     }
 
+    /// Returns the fingerprint of the HTTP request that is first in the queue, once all of it has arrived.
+    fn fingerprint(&self) -> Option<blake3::Hash> {
+        self.queue.iter().find_map(|it| it.part.fingerprint)
+    }
+
+    /// Returns true if the rest of the request that is first in the queue may still arrive, and has room.
+    fn awaits_body(&self, exchange: u64) -> bool {
+        !self.is_closed
+            && self.queue.iter().all(|it| it.part.exchange == exchange && !it.part.is_last)
+            && self.queue.iter().map(|it| it.bytes.len()).sum::<usize>() < MAX_QUEUED_BYTES
+    }
+
     fn is_finished(&self) -> bool {
         self.is_closed && self.queue.is_empty()
     }
@@ -141,7 +156,9 @@ impl Stream {
         for direction in [&mut self.requests, &mut self.responses] {
             direction.hold.take_if(|(rule, until)| expiry.selects(*rule, *until));
         }
-        self.claim.take_if(|(hit, _)| expiry.selects(hit.rule, None));
+        // A statement that was made to fail needs its error, even if the rule is gone.
+        self.claim
+            .take_if(|(hit, _)| expiry.selects(hit.rule, None) && !matches!(hit.action, Action::SqlState(_)));
         if matches!(self.state, State::Silent(rule) if expiry.selects(rule, None)) {
             self.state = State::Ended;
         }
@@ -155,7 +172,7 @@ impl Stream {
         }
         while self.forward_request(cx).is_some() {}
         self.reject(cx);
-        let is_silent = matches!(self.state, State::Silent(_));
+        let is_silent = matches!(self.state, State::Silent(_) | State::Hung(_));
         if is_silent {
             self.requests.queue.clear();
             self.responses.queue.clear();
@@ -168,6 +185,9 @@ impl Stream {
             return true;
         }
         self.refund_claim(cx);
+        if let State::Hung(obstruction) = self.state {
+            cx.out.push(Output::ObstructionEnded(obstruction));
+        }
         if !self.requests.is_closed {
             cx.out.push(Output::CloseClient { conn: self.key });
         }
@@ -180,7 +200,11 @@ impl Stream {
         if self.state != State::Relaying || self.requests.hold.is_some() || self.responses.is_closed {
             return None;
         }
-        let next = self.requests.queue.front_mut()?;
+        let next = self.requests.queue.front()?;
+        if !next.part.writes.is_empty() {
+            return self.offer_sql_write(cx);
+        }
+
         let exchange = next.part.exchange;
         let (api, unseen) = next.part.meaning.split_first_request();
         // A pipelined request waits for a claimed response, so that whether it is applied does not depend on timing.
@@ -188,12 +212,23 @@ impl Stream {
         if api.is_some() && self.claim.as_ref().is_some_and(follows_claim) {
             return None;
         }
+        // Only its body shows whether a request is a retry.
+        let needs_body = |rule: &Rule| {
+            rule.filter.follows_retries
+                && rule.filter.apis.contains(&Api::HttpRequest)
+                && self.has_ends_of(rule)
+        };
+        if api == Some(Api::HttpRequest)
+            && cx.shared.rules.any_active(needs_body)
+            && self.requests.awaits_body(exchange)
+        {
+            return None;
+        }
+
+        let next = self.requests.queue.front_mut()?;
         let apis = [api, next.begins_write.then_some(Api::TcpWrite)];
         next.part.meaning = unseen;
         next.begins_write = false;
-        for api in apis.into_iter().flatten() {
-            cx.shared.count_call(cx.now, CallKind { client: self.client, api, receiver: Some(self.server) });
-        }
         match self.find_rule(apis, cx) {
             Some(hit) if hit.action.stage() == Stage::Request => self.apply(hit, exchange, cx),
             Some(hit) => self.claim = Some((hit, exchange)),
@@ -207,21 +242,55 @@ impl Stream {
         Some(())
     }
 
+    /// Passes one writing statement of the next part to the rules. Returns `None` if it must wait.
+    fn offer_sql_write(&mut self, cx: &mut Context<'_>) -> Option<()> {
+        let next = self.requests.queue.front_mut()?;
+        let exchange = next.part.exchange;
+        if self.claim.as_ref().is_some_and(|(hit, claimed)| hit.api == Api::SqlWrite && exchange > *claimed) {
+            return None;
+        }
+
+        let position = next.part.writes.pop_front()?;
+        let Some(hit) = self.find_rule([Some(Api::SqlWrite), None], cx) else { return Some(()) };
+        if matches!(hit.action, Action::SqlState(_)) {
+            let next = self.requests.queue.front_mut()?;
+            next.bytes = sql_error::failing_request(&next.bytes, position);
+            next.part.writes.clear();
+        }
+
+        match hit.action.stage() {
+            Stage::Request => self.apply(hit, exchange, cx),
+            Stage::Response | Stage::Answered => self.claim = Some((hit, exchange)),
+        }
+        Some(())
+    }
+
+    fn has_ends_of(&self, rule: &Rule) -> bool {
+        rule.filter.clients.as_ref().is_none_or(|all| all.contains(&self.client))
+            && rule.filter.receivers.as_ref().is_none_or(|all| all.contains(&self.server))
+    }
+
+    /// Adds the next part to the census as a call of these APIs, and returns the hit of the rule that claims it.
     fn find_rule(&self, apis: [Option<Api>; 2], cx: &mut Context<'_>) -> Option<Hit> {
+        for api in apis.into_iter().flatten() {
+            let kind = CallKind { client: self.client, api, receiver: Some(self.server) };
+            cx.shared.count_call(cx.now, kind, None);
+        }
         if self.claim.is_some() {
             return None;
         }
+
         let api_of = |rule: &Rule| apis.into_iter().flatten().find(|api| rule.filter.apis.contains(api));
         let matches = |rule: &Rule| {
             let needs_client =
                 rule.action.stage() != Stage::Request || matches!(rule.action, Action::Process { .. });
-            api_of(rule).is_some()
-                && rule.filter.clients.as_ref().is_none_or(|all| all.contains(&self.client))
-                && rule.filter.receivers.as_ref().is_none_or(|all| all.contains(&self.server))
-                && !(needs_client && self.requests.is_closed)
+            api_of(rule).is_some() && self.has_ends_of(rule) && !(needs_client && self.requests.is_closed)
         };
+        let is_http = apis.contains(&Some(Api::HttpRequest));
+        let key = if is_http { self.requests.fingerprint().map(RetryKey::Http) } else { None };
+
         let mut api = None;
-        let (rule, action) = cx.shared.rules.claim(matches, |rule| {
+        let (rule, action) = cx.shared.rules.claim(key, matches, |rule| {
             api = api_of(rule);
             Some(rule.action.clone())
         })?;
@@ -230,17 +299,30 @@ impl Stream {
 
     /// Passes the queued parts of one response to the client, unless a rule acts on it. Returns `None` if nothing can move.
     fn forward_response(&mut self, cx: &mut Context<'_>) -> Option<()> {
-        if matches!(self.state, State::Silent(_) | State::Ended) || self.responses.hold.is_some() {
+        if matches!(self.state, State::Silent(_) | State::Hung(_) | State::Ended)
+            || self.responses.hold.is_some()
+        {
             return None;
         }
         let first = self.responses.queue.front()?;
         let (exchange, is_write) = (first.part.exchange, first.begins_write);
-        let queued = self.responses.queue.iter().map(|it| it.part);
-        let parts: Vec<Part> = queued.take_while(|part| part.exchange == exchange).collect();
+        let queued = self.responses.queue.iter().map(|it| &it.part);
+        let parts: Vec<Part> = queued.take_while(|part| part.exchange == exchange).cloned().collect();
         let outcome = parts.iter().map(|part| part.meaning).find(|meaning| *meaning != Meaning::None);
         let is_complete = parts.iter().any(|part| part.is_last);
         let (is_applied, is_answered, has_failed) = match &self.claim {
             Some((hit, _)) if hit.api == Api::TcpWrite => (is_write, is_write, false),
+            // If the exchange ends without the provoked error, an earlier statement has failed by itself.
+            Some((Hit { action: Action::SqlState(state), .. }, claimed)) => {
+                let mut messages = self.responses.queue.iter_mut().take(parts.len());
+                match messages.find(|it| sql_error::is_provoked(&it.bytes)) {
+                    Some(error) => {
+                        error.bytes = sql_error::error_response(state);
+                        (true, false, false)
+                    }
+                    None => (false, false, is_complete && exchange >= *claimed),
+                }
+            }
             Some((_, claimed)) if *claimed == exchange => {
                 (outcome == Some(Meaning::Applied), is_complete, outcome == Some(Meaning::Failed))
             }
@@ -291,14 +373,17 @@ impl Stream {
         let (rule, stage) = (hit.rule, hit.action.stage());
         let after_loss = match hit.action {
             Action::Status(status) => State::Rejecting { status, exchange, is_sent: false },
+            Action::Drop { close: false, .. } => State::Silent(rule),
+            Action::Hang(_) => {
+                State::Hung(Obstruction { rule, sender: self.client, receiver: self.server, api: hit.api })
+            }
             _ => State::Ended,
         };
         match cx.apply(hit, Some(self.server), true) {
             Effect::Passes => {}
             Effect::Held { until } if stage == Stage::Request => self.requests.hold = Some((rule, until)),
             Effect::Held { until } => self.responses.hold = Some((rule, until)),
-            Effect::Lost => self.state = after_loss,
-            Effect::Silenced => self.state = State::Silent(rule),
+            Effect::Lost | Effect::Silenced => self.state = after_loss,
         }
     }
 

@@ -1,10 +1,10 @@
-//! Finds the messages that commit a write in version 3 of PostgreSQL's frontend/backend protocol.
+//! Finds the messages that write, and those that commit a write, in version 3 of PostgreSQL's frontend/backend protocol.
 //!
-//! That is a Query with a COMMIT or with a write outside a transaction block, the Execute of a COMMIT, or the Sync
+//! A commit is a Query with a COMMIT or with a write outside a transaction block, the Execute of a COMMIT, or the Sync
 //! that ends an implicit transaction. Clients pipeline, so the transaction's state is predicted from their statements,
 //! and corrected by ReadyForQuery whenever the server has caught up.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::protocol::{Meaning, NoPart, Part};
 use super::sql::{self, Statement};
@@ -77,7 +77,16 @@ impl Postgres {
         }
         let (kind, body) = message(bytes)?;
         let (exchange, is_last) = (self.sent, matches!(kind, b'Q' | b'S' | b'F'));
-        let mut commits = self.on_message(kind, body);
+
+        let mut commits = 0;
+        let mut writes = VecDeque::new();
+        for (position, statement) in self.on_message(kind, body) {
+            if self.is_write(&statement) && !self.transaction.has_failed {
+                writes.push_back(position);
+            }
+            commits += usize::from(self.execute(statement));
+        }
+
         if is_last {
             self.sent += 1;
             self.needs_sync = false;
@@ -90,7 +99,7 @@ impl Postgres {
             self.several_commits.insert(exchange);
         }
         let meaning = Meaning::requests(Api::SqlCommit, commits);
-        Ok(Part { len: 5 + body.len(), exchange, meaning, is_last })
+        Ok(Part { len: 5 + body.len(), exchange, meaning, is_last, writes, fingerprint: None })
     }
 
     fn startup(&mut self, bytes: &[u8]) -> Result<Part, NoPart> {
@@ -105,20 +114,18 @@ impl Postgres {
         Ok(Part::opaque(len))
     }
 
-    /// Returns the number of times that the message executes the COMMIT of a write.
-    fn on_message(&mut self, kind: u8, body: &[u8]) -> usize {
+    /// Returns the statements that the message executes, with their positions in its body.
+    fn on_message(&mut self, kind: u8, body: &[u8]) -> Vec<(usize, Statement)> {
         let mut strings = body.split(|byte| *byte == 0);
         let (first, second) = (strings.next().unwrap_or_default(), strings.next().unwrap_or_default());
-        let mut commits = 0;
         match (kind, first) {
             (b'Q', text) => {
                 self.is_extended = false;
-                for statement in sql::statements(text) {
-                    commits += usize::from(self.execute(statement));
-                }
+                return sql::statements(text);
             }
             (b'P', name) => {
-                self.statements.insert(name.to_vec(), sql::statements(second).pop().unwrap_or_default());
+                let (_, statement) = sql::statements(second).pop().unwrap_or_default();
+                self.statements.insert(name.to_vec(), statement);
             }
             (b'B', portal) => {
                 self.portals
@@ -126,26 +133,33 @@ impl Postgres {
             }
             (b'E', portal) => {
                 (self.is_extended, self.needs_sync) = (true, true);
-                commits = usize::from(self.execute(self.portals.get(portal).cloned().unwrap_or_default()));
+                return vec![(0, self.portals.get(portal).cloned().unwrap_or_default())];
             }
             (b'C', [b'S', name @ ..]) => _ = self.statements.remove(name),
             // CopyDone and CopyFail. The server has ignored the Sync behind the COPY, and another one follows.
             (b'c' | b'f', _) if self.is_extended => self.sent = self.answered.max(1),
             _ => {}
         }
-        commits
+        Vec::new()
     }
 
+    fn is_write(&self, statement: &Statement) -> bool {
+        match statement {
+            Statement::Write => true,
+            // Beside plain writes, a function is more likely a read, which must not use up a fault aimed at a commit.
+            Statement::FunctionCall => !self.has_plain_writes,
+            Statement::Execute(name) => self.statements.get(name) == Some(&Statement::Write),
+            _ => false,
+        }
+    }
+
+    /// Returns true if the statement commits a write.
     fn execute(&mut self, statement: Statement) -> bool {
+        self.transaction.has_written |= self.is_write(&statement);
         let transaction = &mut self.transaction;
         match statement {
             Statement::Begin => transaction.is_block = true,
-            Statement::Write => {
-                transaction.has_written = true;
-                self.has_plain_writes = true;
-            }
-            // Beside plain writes, a function is more likely a read, which must not use up a fault aimed at a commit.
-            Statement::FunctionCall => transaction.has_written |= !self.has_plain_writes,
+            Statement::Write => self.has_plain_writes = true,
             Statement::Commit { chains } => {
                 let commits = transaction.commit();
                 transaction.is_block = chains;
@@ -158,10 +172,7 @@ impl Postgres {
             Statement::Prepare { name, writes } => {
                 self.statements.insert(name, if writes { Statement::Write } else { Statement::Other });
             }
-            Statement::Execute(name) => {
-                transaction.has_written |= self.statements.get(&name) == Some(&Statement::Write);
-            }
-            Statement::Other => {}
+            Statement::FunctionCall | Statement::Execute(_) | Statement::Other => {}
         }
         false
     }
@@ -180,7 +191,8 @@ impl Postgres {
             }
             _ => Meaning::None,
         };
-        let part = Part { len: 5 + body.len(), exchange: self.answered, meaning, is_last: kind == b'Z' };
+        let part =
+            Part { exchange: self.answered, meaning, is_last: kind == b'Z', ..Part::opaque(5 + body.len()) };
         self.answered += u64::from(part.is_last);
         if kind == b'E' && self.answered == self.sent {
             // Some clients send their Sync only when they have the result.

@@ -1,6 +1,7 @@
 //! Detects the protocol of a connection from its first bytes, and splits both directions into parts.
 
 use std::borrow::Cow;
+use std::collections::VecDeque;
 
 use super::http::Http;
 use super::postgres::Postgres;
@@ -13,7 +14,7 @@ pub enum Side {
 }
 
 /// A message, or a piece of a body.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Part {
     pub len: usize,
     /// The number of the request, and of its response, counted from 0.
@@ -21,6 +22,10 @@ pub struct Part {
     pub meaning: Meaning,
     /// Whether the peer has all that it needs to go on.
     pub is_last: bool,
+    /// For each [`Api::SqlWrite`] in a message to PostgreSQL, the position of its statement or portal in the body.
+    pub writes: VecDeque<usize>,
+    /// In the last part of an HTTP request, a hash of its method, URL and body.
+    pub fingerprint: Option<blake3::Hash>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +59,14 @@ impl Meaning {
 impl Part {
     /// Returns a part that belongs to no exchange.
     pub fn opaque(len: usize) -> Part {
-        Part { len, exchange: u64::MAX, meaning: Meaning::None, is_last: false }
+        Part {
+            len,
+            exchange: u64::MAX,
+            meaning: Meaning::None,
+            is_last: false,
+            writes: VecDeque::new(),
+            fingerprint: None,
+        }
     }
 }
 

@@ -25,18 +25,25 @@ pub enum Statement {
     Other,
 }
 
-pub fn statements(text: &[u8]) -> Vec<Statement> {
+/// Returns the statements of a text, each with the position at which the previous one has ended.
+pub fn statements(text: &[u8]) -> Vec<(usize, Statement)> {
     let text = text.to_ascii_lowercase();
     let mut rest = &text[..];
     let mut tokens = Vec::new();
+    let mut starts = vec![0];
     while !rest.is_empty() {
         let (token, after) = rest.split_at(token_len(rest).unwrap_or(rest.len()));
         if !matches!(token, [b'-', b'-', ..] | [b'/', b'*', ..]) && !token[0].is_ascii_whitespace() {
             tokens.push(token);
         }
+        if token == b";" {
+            starts.push(text.len() - after.len());
+        }
         rest = after;
     }
-    tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()).map(classify).collect()
+
+    let all = starts.into_iter().zip(tokens.split(|token| *token == b";"));
+    all.filter(|(_, tokens)| !tokens.is_empty()).map(|(start, tokens)| (start, classify(tokens))).collect()
 }
 
 fn classify(tokens: &[&[u8]]) -> Statement {

@@ -1,8 +1,8 @@
 use proptest::prelude::*;
 
-use super::sql::{Statement, statements};
+use super::sql::Statement;
 use super::*;
-use crate::intercept::{Control, Filter, Input, Interceptor, ProcessFault, Victim};
+use crate::intercept::{Control, Filter, Input, Interceptor, ProcessFault, SqlState, Victim};
 
 const CONN: ConnKey = ConnKey(1);
 const STARTUP: &[u8] = b"\0\0\0\x10\0\x03\0\0user\0u\0\0";
@@ -29,7 +29,8 @@ impl Relay {
     }
 
     fn postgres(skip: u64, action: Action) -> Relay {
-        let mut relay = Relay::new(Api::SqlCommit, skip, action);
+        let api = if matches!(action, Action::SqlState(_)) { Api::SqlWrite } else { Api::SqlCommit };
+        let mut relay = Relay::new(api, skip, action);
         relay.request(b"\0\0\0\x08\x04\xd2\x16\x2f");
         relay.respond(b"N");
         relay.request(STARTUP);
@@ -52,7 +53,8 @@ impl Relay {
             Output::CloseClient { .. } => Some("close".to_owned()),
             Output::Signal { proc, signal } => Some(format!("{signal:?}-{}", proc.0)),
             Output::Hit(_) => Some("hit".to_owned()),
-            Output::CloseBroker { .. } | Output::NotInjected { .. } | Output::ObstructionEnded(_) => None,
+            Output::ObstructionEnded(_) => Some("given-up".to_owned()),
+            Output::CloseBroker { .. } | Output::NotInjected { .. } => None,
         });
         words.collect::<Vec<_>>().join(" ")
     }
@@ -73,6 +75,10 @@ fn messages(text: &str) -> Vec<u8> {
         [kind.as_bytes(), &(body.len() as u32 + 4).to_be_bytes(), body.replace('.', "\0").as_bytes()].concat()
     };
     text.split('|').flat_map(encode).collect()
+}
+
+fn statements(text: &[u8]) -> Vec<Statement> {
+    sql::statements(text).into_iter().map(|(_, statement)| statement).collect()
 }
 
 fn kill_receiver(stage: Stage) -> Action {
@@ -111,6 +117,71 @@ fn only_the_commit_of_a_write_loses_its_response() {
             assert_eq!(relay.respond(&messages(response)), expected, "{number} of {dialogue:?}");
         }
     }
+}
+
+#[test]
+fn a_write_fails_in_the_server_and_gets_the_chosen_error() {
+    for (sent, forwarded) in [
+        (
+            "Qbegin; insert ';'; update 2; commit.",
+            "Qbegin; insert ';';CLOSE highwater_injected_fault; update 2; commit.",
+        ),
+        (
+            "Pa.insert.|B.a.|E.|B.a.|E.|B.a.|E.|S",
+            "Pa.insert.|B.a.|E.|B.a.|Ehighwater_injected_fault.|B.a.|E.|S",
+        ),
+    ] {
+        let mut relay = Relay::postgres(1, Action::SqlState(&SqlState::ALL[0]));
+        assert_eq!(relay.request(&messages(sent)), ">");
+        assert!(relay.to_server.ends_with(&messages(forwarded)), "{sent}");
+
+        relay.handle(Input::Control(Control::EndAll));
+        assert_eq!(relay.respond(&messages("C1.|EMno highwater_injected_fault..|ZE")), "hit <");
+        assert!(relay.to_client.ends_with(&messages("C1.|ESERROR.VERROR.C40P01.Mdeadlock detected..|ZE")));
+    }
+}
+
+#[test]
+fn an_error_of_the_server_itself_is_no_hit() {
+    let mut relay = Relay::postgres(0, Action::SqlState(&SqlState::ALL[0]));
+    relay.request(&messages("Qselect 1/0; insert."));
+    assert_eq!(relay.respond(&messages("EC22012..|ZI")), "<");
+    assert!(relay.to_client.ends_with(&messages("EC22012..|ZI")));
+
+    relay.request(&messages("Qinsert."));
+    assert_eq!(relay.respond(&messages("EMhighwater_injected_fault..|ZI")), "hit <");
+}
+
+#[test]
+fn a_retry_has_the_same_method_url_and_body() {
+    let mut relay = Relay::default();
+    let filter = Filter { apis: vec![Api::HttpRequest], follows_retries: true, ..Filter::default() };
+    let rule = Rule { id: RuleId(0), filter, skip: 0, times: None, action: Action::Status(503) };
+    relay.handle(Input::Control(Control::Add(Box::new(rule))));
+
+    for (line, header, body, expected) in [
+        ("POST /a", "Content-Length: 2", "12", "hit < close"),
+        ("POST /a", "Content-Length: 2", "13", ">"),
+        ("POST /b", "Content-Length: 2", "12", ">"),
+        ("PUT /a", "Content-Length: 2", "12", ">"),
+        ("POST /a", "Attempt: 2\r\nContent-Length: 2", "12", "hit < close"),
+        ("POST /a", "Transfer-Encoding: chunked", "1\r\n1\r\n1\r\n2\r\n0\r\n\r\n", "hit < close"),
+    ] {
+        relay.handle(Input::StreamOpened { conn: CONN, client: ProcId(1), server: ProcId(2) });
+        assert_eq!(relay.request(format!("{line} HTTP/1.1\r\n{header}\r\n\r\n").as_bytes()), "");
+        assert_eq!(relay.request(body.as_bytes()), expected, "{line} {body}");
+        relay.handle(Input::ClientClosed { conn: CONN });
+    }
+}
+
+#[test]
+fn only_its_client_ends_a_hung_connection() {
+    let mut relay = Relay::new(Api::HttpRequest, 0, Action::Hang(Stage::Response));
+    assert_eq!(relay.request(GET), ">");
+    assert_eq!(relay.respond(OK), "hit");
+    assert_eq!(relay.handle(Input::Control(Control::EndAll)), "");
+    assert_eq!(relay.handle(Input::BrokerClosed { conn: CONN }), "");
+    assert_eq!(relay.handle(Input::ClientClosed { conn: CONN }), "given-up");
 }
 
 #[test]

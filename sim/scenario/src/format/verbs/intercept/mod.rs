@@ -4,11 +4,12 @@ mod nodes;
 
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
-use world::intercept::{self, Action, Api, ProcessFault, Stage, Victim};
+use world::intercept::{self, Action, Api, ProcessFault, SqlState, Stage, Victim};
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::format::names::{Names, TARGETS, only_nodes, targets};
+use crate::format::build::check_topic_name;
+use crate::format::names::{Names, TARGETS, end_of_hit, intercept_name, only_nodes, targets};
 use crate::format::value_sets::{APIS, ERRORS, known_apis};
 use crate::syntax::nearest::{nearest, suggestion};
 use crate::syntax::read;
@@ -55,6 +56,8 @@ pub struct Intercept {
     pub skip: u64,
     /// The number of hits; `None` is unlimited.
     pub times: Option<u64>,
+    /// Whether only the retries of the first hit match after it.
+    pub follows_retries: bool,
     /// If true, the run may end without a hit.
     pub optional: bool,
     pub action: Action<Target>,
@@ -97,10 +100,11 @@ const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
         opt(
             "times",
             Schema::Either(
-                &[Schema::Int(1, i64::MAX), Schema::Words(&["always"])],
-                "a number from 1, or \"always\"",
+                &[Schema::Int(1, i64::MAX), Schema::Words(&["always", "retries"])],
+                "a number from 1, \"always\" or \"retries\"",
             ),
-            "The number of requests to act on. Default: `1`.",
+            "The number of requests to act on. `\"retries\"` means the first request and all its retries, for \
+             `HttpRequest` and the requests of Kafka. Default: `1`.",
         ),
         req(
             "do",
@@ -110,9 +114,10 @@ const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
         ),
         opt(
             "close",
-            Schema::Bool,
+            Schema::Either(&[Schema::Bool, Schema::Words(&["never"])], "true, false or \"never\""),
             "With `\"drop_request\"` or `\"drop_response\"`: if true, the connection closes. If false, it \
-             stays open and delivers nothing more. Default: `true`.",
+             stays open and delivers nothing more. With `\"never\"`, a connection between programs stays \
+             like that even after the intercept has ended. Default: `true`.",
         ),
         opt(
             "optional",
@@ -131,13 +136,14 @@ const ACTION: Schema = Schema::Either(
 );
 
 /// The keys of which an action has exactly one.
-const ACTION_KEYS: [&str; 7] = ["error", "status", "delay", "delay_response", "kill", "stop", "pause"];
+const ACTION_KEYS: [&str; 8] =
+    ["error", "status", "sqlstate", "delay", "delay_response", "kill", "stop", "pause"];
 
 const ACTION_OBJECT: Object = Object {
     id: ObjectId::InterceptAction,
     name: "an action of an intercept",
-    doc: "An action has exactly one of the keys `error`, `status`, `delay`, `delay_response`, `kill`, \
-          `stop` and `pause`.",
+    doc: "An action has exactly one of the keys `error`, `status`, `sqlstate`, `delay`, \
+          `delay_response`, `kill`, `stop` and `pause`.",
     fields: &[
         opt(
             "error",
@@ -150,6 +156,12 @@ const ACTION_OBJECT: Object = Object {
             "status",
             Schema::Int(400, 599),
             "Responds to an `HttpRequest` with this status. The request is not delivered.",
+        ),
+        opt(
+            "sqlstate",
+            Schema::Text,
+            "Fails an `SqlWrite` with this error of PostgreSQL, which aborts its transaction: `\"40P01\"`, \
+             `\"40001\"`, `\"57014\"` or `\"55P03\"`.",
         ),
         opt("delay", Schema::Duration, "Delays the request."),
         opt("delay_response", Schema::Duration, "Delays the response."),
@@ -174,18 +186,6 @@ const ACTION_OBJECT: Object = Object {
     ],
 };
 
-/// Parses a reference to an intercept of an earlier step.
-pub(crate) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
-    let name = read::string(tree)?;
-    if names.intercepts.contains(&name) {
-        return Ok(name);
-    }
-    let known: Vec<&str> = names.intercepts.iter().map(String::as_str).collect();
-    let help = suggestion(&name, &known)
-        .unwrap_or_else(|| format!("add \"as\": \"{name}\" to the step with \"intercept\""));
-    Err(tree.error(format!("no earlier step has an intercept \"{name}\"")).help(help))
-}
-
 fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, Diagnostic> {
     let tree = verb.value;
     let apis = apis(tree.required("api")?)?;
@@ -200,8 +200,14 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     }
     check_condition(tree, "topic", &apis, intercept::names_topic)?;
     check_condition(tree, "group", &apis, intercept::names_group)?;
+    let optional = tree.field("optional").and_then(Tree::boolean).unwrap_or(false);
     if let Some(topic) = tree.field("topic") {
-        names.check_topic(read::text(topic)?, &topic.span)?;
+        // A program may create `orders.dlq`, which is then no misspelling of `orders`.
+        let name = read::text(topic)?;
+        let may_be_created = optional && !names.programs.is_empty() && check_topic_name(name).is_ok();
+        if !may_be_created {
+            names.check_topic(name, &topic.span)?;
+        }
     }
 
     let is_between_nodes = nodes::are_senders(tree, &apis, names);
@@ -213,7 +219,7 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         ));
     }
     let times = match tree.field("times") {
-        Some(always) if always.text().is_some() => None,
+        Some(word) if word.text().is_some() => None,
         times => Some(times.map(read::integer).transpose()?.unwrap_or(1)),
     };
     let (from, to) = if apis[0].kafka().is_none() {
@@ -236,7 +242,8 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
         group: tree.optional("group", read::string)?,
         skip: tree.optional("skip", read::integer)?.unwrap_or(0),
         times,
-        optional: tree.field("optional").and_then(Tree::boolean).unwrap_or(false),
+        follows_retries: follows_retries(tree, &apis)?,
+        optional,
         action: action(tree, &apis, names)?,
         apis,
     };
@@ -246,6 +253,20 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     }
     check_possible(&intercept, tree.required("do")?)?;
     Ok(intercept)
+}
+
+fn follows_retries(tree: &Tree, apis: &[Api]) -> Result<bool, Diagnostic> {
+    let Some(times) = tree.field("times").filter(|times| times.text() == Some("retries")) else {
+        return Ok(false);
+    };
+    match apis.iter().find(|api| api.kafka().is_none() && **api != Api::HttpRequest) {
+        Some(api) => Err(times
+            .error(format!(
+                "\"retries\" goes only with HttpRequest and the requests of Kafka, not with {api}"
+            ))
+            .help("use a number, or \"always\"")),
+        None => Ok(true),
+    }
 }
 
 /// Rejects all that an intercept of a program's writes cannot have.
@@ -335,6 +356,9 @@ fn check_condition(tree: &Tree, key: &str, apis: &[Api], has: fn(ApiKey) -> bool
 
 fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let client = |item: &Tree| {
+        if let Some(end) = end_of_hit(item, names)? {
+            return Ok(end);
+        }
         let name = read::string(item)?;
         if names.outside_clients.is_some() {
             return Ok(Target::OutsideClient(name));
@@ -354,6 +378,9 @@ fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
 
 fn programs(tree: &Tree, api: Api, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let program = |item: &Tree| {
+        if let Some(end) = end_of_hit(item, names)?.filter(|end| !names.selects_nodes(end)) {
+            return Ok(end);
+        }
         let name = read::string(item)?;
         if names.programs.contains(&name) || names.aliases.contains(&name) {
             return Ok(Target::Name(name));
@@ -381,10 +408,16 @@ fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic
 
 fn action(intercept: &Tree, apis: &[Api], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
     let (tree, close) = (intercept.required("do")?, intercept.field("close"));
-    let drop = |stage| Action::Drop { stage, close: close.and_then(Tree::boolean).unwrap_or(true) };
+    let drop = |stage| match close.filter(|close| close.text() == Some("never")) {
+        Some(_) if are_between_programs(apis) => Ok(Action::Hang(stage)),
+        Some(never) => Err(never
+            .error("\"never\" goes only with requests between programs")
+            .help("use false, which keeps the connection silent until the intercept ends")),
+        None => Ok(Action::Drop { stage, close: close.and_then(Tree::boolean).unwrap_or(true) }),
+    };
     let action = match tree.text() {
-        Some("drop_request") => return Ok(drop(Stage::Request)),
-        Some("drop_response") => return Ok(drop(Stage::Response)),
+        Some("drop_request") => return drop(Stage::Request),
+        Some("drop_response") => return drop(Stage::Response),
         Some("hold") => Action::Hold(Stage::Request),
         Some(_) => Action::Hold(Stage::Response),
         None => action_object(tree, apis, nodes::are_senders(intercept, apis, names), names)?,
@@ -419,6 +452,7 @@ fn action_object(
     let fault = match key {
         "error" => return error(value, apis),
         "status" => return status(value, apis),
+        "sqlstate" => return sqlstate(value, apis),
         "delay" => return Ok(Action::Delay { stage: Stage::Request, by: span(value)? }),
         "delay_response" => return Ok(Action::Delay { stage: Stage::Response, by: span(value)? }),
         "kill" => ProcessFault::Kill,
@@ -479,6 +513,22 @@ fn status(tree: &Tree, apis: &[Api]) -> Result<Action<Target>, Diagnostic> {
             .help("use \"api\": \"HttpRequest\", or drop_request")),
         None => read::integer(tree).map(Action::Status),
     }
+}
+
+fn sqlstate(tree: &Tree, apis: &[Api]) -> Result<Action<Target>, Diagnostic> {
+    if let Some(api) = apis.iter().find(|api| **api != Api::SqlWrite) {
+        return Err(tree
+            .error(format!("{api} requests cannot be answered with an SQLSTATE"))
+            .help("use \"api\": \"SqlWrite\", or drop_request"));
+    }
+
+    let code = read::text(tree)?;
+    SqlState::ALL.iter().find(|state| state.code == code).map(Action::SqlState).ok_or_else(|| {
+        let known: Vec<String> =
+            SqlState::ALL.iter().map(|state| format!("\"{}\" ({})", state.code, state.name)).collect();
+        tree.error(format!("\"{code}\" is not an SQLSTATE that an intercept can inject"))
+            .help(format!("use one of {}", known.join(", ")))
+    })
 }
 
 fn error(tree: &Tree, apis: &[Api]) -> Result<Action<Target>, Diagnostic> {

@@ -7,7 +7,7 @@ use world::intercept::{Api, NODE_APIS, NodeRole, client_apis};
 use super::Intercept;
 use crate::Target;
 use crate::diagnostic::Diagnostic;
-use crate::format::names::{Names, targets};
+use crate::format::names::{Names, end_of_hit, targets};
 use crate::syntax::tree::Tree;
 
 /// Returns true if `from` has a node, or if only nodes send one of the requests.
@@ -15,7 +15,10 @@ pub(super) fn are_senders(intercept: &Tree, apis: &[Api], names: &Names<'_>) -> 
     // With outside clients, a name is a `client.id`, even if a node has the same name.
     let names_node = |name: &str| names.outside_clients.is_none() && names.is_of_nodes(name);
     // A number is the id of a node, and an object is a node reference.
-    let is_node = |item: &Tree| item.text().is_none_or(names_node);
+    let is_node = |item: &Tree| match end_of_hit(item, names) {
+        Ok(Some(end)) => names.selects_nodes(&end),
+        _ => item.text().is_none_or(names_node),
+    };
     let has_node = intercept.field("from").is_some_and(|from| from.one_or_many().iter().any(is_node));
     apis.iter().filter_map(|api| api.kafka()).any(|api| has_node || !client_apis().contains(&api))
 }
@@ -118,7 +121,9 @@ fn only_role(target: &Target, names: &Names<'_>) -> NodeRole {
         }
         Target::LeaderOf(..) | Target::FollowerOf(..) | Target::CoordinatorOf(_) => NodeRole::Broker,
         Target::ActiveController | Target::ActiveControllerOf(_) => NodeRole::Controller,
-        Target::Rack(_) | Target::OutsideClient(_) => NodeRole::Any,
+        Target::Rack(_) | Target::SenderOf(_) | Target::ReceiverOf(_) | Target::OutsideClient(_) => {
+            NodeRole::Any
+        }
     }
 }
 
