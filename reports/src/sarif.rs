@@ -129,9 +129,17 @@ fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// Builds a message. Braces are doubled, because single ones are placeholders (section 3.11.5).
+/// Builds a plain text message in which nothing is markup, because it may quote a user's file or a program's output.
 fn message(text: &str) -> Value {
-    json!({ "text": sanitize(text).replace('{', "{{").replace('}', "}}") })
+    // Single braces are placeholders (section 3.11.5).
+    let mut text = sanitize(text).replace('{', "{{").replace('}', "}}");
+
+    // `[text](target)` is a link (section 3.11.6). Other brackets and backslashes are literal, and a viewer may show
+    // their escapes. So a message that cannot have a link keeps them, and its command can be copied.
+    if text.contains("](") {
+        text = text.replace('\\', r"\\").replace('[', r"\[").replace(']', r"\]");
+    }
+    json!({ "text": text })
 }
 
 fn result(suite: &Suite, level: &str, failure: &Failure) -> Value {
@@ -206,6 +214,7 @@ mod tests {
     fn paths_become_uris() {
         for (path, uri) in [
             ("a b/ä.json", "a%20b/%C3%A4.json"),
+            ("[a](b)#c?%41.json", "%5Ba%5D%28b%29%23c%3F%2541.json"),
             ("./a//b.json", "a/b.json"),
             ("../c:d.json", "../c%3Ad.json"),
             ("/home/a b/c.json", "file:///home/a%20b/c.json"),
@@ -224,6 +233,19 @@ mod tests {
         assert_eq!(rule["shortDescription"]["text"], "The scenario cannot be run");
         assert_eq!(rule["help"]["text"], "Correct the file or the option that the message names.");
         assert_eq!(run["results"][0]["message"]["text"], "expected {{0}} or {{\nerror: expected {{0}} or {{");
+    }
+
+    #[test]
+    fn no_text_becomes_a_link() {
+        for (text, escaped) in [
+            ("see [this](https://example.com)", r"see \[this\](https://example.com)"),
+            ("[a[0]\nb](1) {0}", "\\[a\\[0\\]\nb\\](1) {{0}}"),
+            // The user's backslashes must not cancel the escapes.
+            (r"\[a\](1)", r"\\\[a\\\](1)"),
+            (r"run a\b.json --set '/x=[1]'", r"run a\b.json --set '/x=[1]'"),
+        ] {
+            assert_eq!(super::message(text), serde_json::json!({ "text": escaped }));
+        }
     }
 
     #[test]
