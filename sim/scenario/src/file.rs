@@ -171,19 +171,21 @@ pub fn parse_generated_on(
     Ok(file)
 }
 
+fn name_of(path: &Path) -> String {
+    path.file_stem().map_or_else(|| "scenario".to_owned(), |stem| stem.to_string_lossy().into_owned())
+}
+
 impl ScenarioFile {
     fn unvalidated(
         path: &Path,
         text: String,
         implementation: Implementation,
     ) -> Result<ScenarioFile, LoadError> {
-        let name =
-            path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
         let root = tree::parse(&text).map_err(|error| invalid(path, &text, error))?;
         let variants = root.field("variants").map_or(&[][..], Tree::entries);
         let variants = variants.iter().map(|entry| entry.key.clone()).collect();
         Ok(ScenarioFile {
-            name,
+            name: name_of(path),
             path: path.to_owned(),
             text,
             is_generated: root.field(saved_failure::KEY).is_some(),
@@ -233,6 +235,23 @@ impl ScenarioFile {
         file.program_host.clone_from(&self.program_host);
         file.observed_nodes.clone_from(&self.observed_nodes);
         Ok(file)
+    }
+
+    /// Returns a generated file as if it had been read from `path`, which saves validating it again.
+    pub fn loaded_from(self, path: &Path) -> ScenarioFile {
+        let is_generated = self.root.field(saved_failure::KEY).is_some();
+        ScenarioFile { name: name_of(path), path: path.to_owned(), is_generated, ..self }
+    }
+
+    /// Returns an object with those of the top-level `keys` that the file has after a variant and overrides.
+    pub fn fields(
+        &self,
+        keys: &[&str],
+        variant: Option<&str>,
+        overrides: &[String],
+    ) -> Result<serde_json::Value, LoadError> {
+        let root = self.overridden_tree(variant, overrides)?;
+        Ok(keys.iter().filter_map(|key| Some((*key, root.field(key)?.to_json()))).collect())
     }
 
     /// Returns the value of a top-level key.
@@ -359,7 +378,10 @@ impl ScenarioFile {
         LoadError::Unreadable { path: options.join(" "), why: diagnostic.text, help }
     }
 
-    fn overridden_tree(&self, variant: Option<&str>, overrides: &[String]) -> Result<Tree, LoadError> {
+    fn overridden_tree(&self, variant: Option<&str>, overrides: &[String]) -> Result<Arc<Tree>, LoadError> {
+        if variant.is_none() && overrides.is_empty() {
+            return Ok(self.root.clone());
+        }
         if let Some(name) = variant
             && !self.variants.iter().any(|v| v == name)
         {
@@ -394,7 +416,7 @@ impl ScenarioFile {
             format::advice::check(&format::SCENARIO, &root)
                 .map_err(|diagnostic| self.invalid_override(overrides, diagnostic))?;
         }
-        Ok(root)
+        Ok(Arc::new(root))
     }
 
     fn variant_tree(&self, variant: Option<&str>) -> Result<Tree, Diagnostic> {

@@ -1,9 +1,12 @@
 //! The source lines of the values of a scenario's cluster, so that a remedy can name the line to change.
 
-use crate::syntax::tree::{self, Entry, Tree};
+use wire::sorted::SortedMap;
+
+use crate::syntax::lines::LineIndex;
+use crate::syntax::tree::{Entry, Tree};
 
 /// Something that an operator can change.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Item {
     /// The number of brokers.
     Brokers,
@@ -39,24 +42,29 @@ pub struct Origin {
 /// Finds items in the text of a scenario file.
 pub struct ScenarioOrigins<'a> {
     file: String,
-    text: &'a str,
-    root: Tree,
+    lines: LineIndex,
+    cluster: Option<&'a Tree>,
+    topics: SortedMap<&'a str, &'a Tree>,
 }
 
 impl<'a> ScenarioOrigins<'a> {
     pub fn new(file: &'a crate::ScenarioFile) -> ScenarioOrigins<'a> {
-        let root = tree::parse(&file.text).expect("the file has been parsed before");
-        ScenarioOrigins { file: file.path.display().to_string(), text: &file.text, root }
+        let topics = file.field("topics").map_or(&[][..], Tree::one_or_many);
+        ScenarioOrigins {
+            file: file.path.display().to_string(),
+            lines: LineIndex::new(&file.text),
+            cluster: file.field("cluster"),
+            topics: topics.iter().filter_map(|topic| Some((topic.field("name")?.text()?, topic))).collect(),
+        }
     }
 
     /// Returns the places of an item. There is none if only `--set` has supplied its owner.
     pub fn of(&self, item: &Item) -> Vec<Origin> {
-        let Some(cluster) = self.root.field("cluster") else { return Vec::new() };
+        let Some(cluster) = self.cluster else { return Vec::new() };
         let roles = ["brokers", "controllers"].into_iter().filter_map(|role| cluster.field(role));
         let nodes = || roles.clone().flat_map(Tree::entries).map(|node| &node.value);
         let of_nodes = |key: &str| nodes().filter_map(|node| self.written(node, key)).collect::<Vec<_>>();
-        let topics = self.root.field("topics").map_or(&[][..], Tree::one_or_many);
-        let topic = |name: &str| topics.iter().find(|it| it.field("name").and_then(Tree::text) == Some(name));
+        let topic = |name: &str| self.topics.get(name).copied();
         match item {
             Item::Brokers => vec![self.count(cluster, "brokers", "the number of brokers")],
             Item::Controllers => vec![self.count(cluster, "controllers", "the number of voters")],
@@ -96,19 +104,15 @@ impl<'a> ScenarioOrigins<'a> {
     fn written(&self, object: &Tree, key: &str) -> Option<Origin> {
         let Entry { key_span, value, .. } = object.entries().iter().find(|entry| entry.key == key)?;
         let value = value.text().map_or_else(|| value.to_json().to_string(), str::to_owned);
-        Some(Origin { value: Some(value), line: self.line(key_span.start), ..self.absent(object, key) })
+        Some(Origin { value: Some(value), line: self.lines.line(key_span.start), ..self.absent(object, key) })
     }
 
     fn absent(&self, object: &Tree, key: &str) -> Origin {
         Origin {
             file: self.file.clone(),
-            line: self.line(object.span.start),
+            line: self.lines.line(object.span.start),
             key: key.to_owned(),
             value: None,
         }
-    }
-
-    fn line(&self, offset: usize) -> usize {
-        1 + self.text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
     }
 }

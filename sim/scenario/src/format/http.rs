@@ -312,8 +312,9 @@ pub(super) fn resolve_urls(root: &Tree, clients: &mut [Client]) -> Result<(), Di
 
 /// Checks each `{ "requests": NAME }` in a delivery.
 pub(super) fn check_deliveries(root: &Tree, clients: &[Client]) -> Result<(), Diagnostic> {
-    for service in clients {
-        let kinds = root.required("clients")?.required(&service.name)?.entries();
+    // Each entry has become one client.
+    for (service, entry) in clients.iter().zip(root.field("clients").map_or(&[][..], Tree::entries)) {
+        let kinds = entry.value.entries();
         let Some(delivery) = kinds.iter().find_map(|kind| kind.value.field("delivery")) else { continue };
         let names = |key: &str| {
             delivery.field(key).into_iter().flat_map(Tree::one_or_many).filter_map(|it| it.field("requests"))

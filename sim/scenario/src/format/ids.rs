@@ -290,8 +290,8 @@ pub(super) fn check(root: &Tree, clients: &[Client], limit: crate::Duration) -> 
                 .help("name a place at which the producer's templates have {number}, {uuid} or {message}"));
         }
     }
-    let is_read =
-        |client: &&Client| deliveries(clients).any(|(_, delivery)| feeds(client, delivery, clients));
+    let all = Vec::from_iter(deliveries(clients));
+    let is_read = |client: &&Client| all.iter().any(|(_, delivery)| feeds(client, delivery, clients));
     let mut taken: Vec<(String, Range<u64>)> = Vec::new();
     for client in clients.iter().filter(is_read) {
         for ProducerIds { name, numbers, .. } in ids_of(client, clients, limit) {

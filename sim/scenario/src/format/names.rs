@@ -12,6 +12,7 @@ use super::roles::{self, Defined};
 use super::values::parse_partition;
 use super::verbs::send::Sender;
 use crate::diagnostic::Diagnostic;
+use crate::syntax::lines::LineIndex;
 use crate::syntax::nearest::{nearest, suggestion};
 use crate::syntax::read;
 use crate::syntax::schema::{Object, ObjectId, Schema, opt};
@@ -151,6 +152,8 @@ pub(crate) struct Names<'a> {
     pub outside_clients: Option<SortedSet<String>>,
     /// The declared topics of all clusters, without prefix.
     pub topics: Vec<String>,
+    /// The same names for lookups, since the clients of a real cluster refer to thousands.
+    sorted_topics: SortedSet<String>,
     /// The consumer groups of the clients, without prefix.
     pub groups: Vec<String>,
     /// The users of all clusters that have `security`.
@@ -165,8 +168,7 @@ pub(crate) struct Names<'a> {
     pub intercept_routes: SortedMap<String, InterceptRoute>,
     /// Log directories of each node.
     pub log_dirs: Vec<(String, Vec<String>)>,
-    /// Byte offsets of the file's line breaks, in ascending order.
-    pub line_breaks: Vec<usize>,
+    lines: LineIndex,
     pub variants: &'a [String],
     pub warnings: Vec<String>,
 }
@@ -182,6 +184,7 @@ impl<'a> Names<'a> {
     ) -> Names<'a> {
         let nodes =
             || clusters.clone().flat_map(|cluster| cluster.nodes.iter().map(move |node| (cluster, node)));
+        let topics: Vec<String> = topics.map(|topic| topic.name.clone()).collect();
         Names {
             implementation: clusters.clone().next().expect("a scenario has a cluster").implementation,
             clusters: clusters.clone().filter(|cluster| !cluster.name.is_empty()).cloned().collect(),
@@ -224,7 +227,8 @@ impl<'a> Names<'a> {
             senders: Sender::all(clients),
             outside_clients: None,
             locations: clients.iter().filter_map(|client| client.location).collect(),
-            topics: topics.map(|t| t.name.clone()).collect(),
+            sorted_topics: topics.iter().cloned().collect(),
+            topics,
             groups: clients.iter().filter_map(group_of).collect(),
             users: super::security::all_users(clusters.clone()),
             aliases: SortedSet::new(),
@@ -234,7 +238,7 @@ impl<'a> Names<'a> {
             intercepts: SortedSet::new(),
             intercept_routes: SortedMap::default(),
             log_dirs: nodes().map(|(cluster, n)| (n.name.clone(), cluster.log_dirs(n))).collect(),
-            line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
+            lines: LineIndex::new(text),
             variants,
             warnings: Vec::new(),
         }
@@ -273,7 +277,7 @@ impl<'a> Names<'a> {
     /// Checks a reference to a topic. An illegal name is an error. An undeclared name that resembles a
     /// declared one is only a warning, since a command may create the topic.
     pub(crate) fn check_topic(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
-        if self.topics.iter().any(|t| t == topic) {
+        if self.sorted_topics.contains(topic) {
             return Ok(());
         }
         if let Err(message) = check_topic_name(topic) {
@@ -377,7 +381,7 @@ impl<'a> Names<'a> {
 
     /// Returns the line number of a byte offset.
     pub(crate) fn line(&self, offset: usize) -> usize {
-        self.line_breaks.partition_point(|line_break| *line_break < offset) + 1
+        self.lines.line(offset)
     }
 }
 

@@ -1,6 +1,7 @@
 //! JSON with comments and positions, its check against a schema, and the conversion of its values.
 
 pub(crate) mod description;
+pub(crate) mod lines;
 pub mod nearest;
 pub mod read;
 pub mod schema;

@@ -61,10 +61,11 @@ pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, 
 /// The checkers of programs follow records from one program to the next, within one cluster.
 fn check_program_cluster(client: &Client, earlier: &[Client], tree: &Tree) -> Result<(), Diagnostic> {
     let is_program = |client: &Client| matches!(client.kind, ClientKind::Program(_));
-    match earlier
-        .iter()
-        .find(|other| is_program(client) && is_program(other) && other.clusters != client.clusters)
-    {
+    if !is_program(client) {
+        return Ok(());
+    }
+
+    match earlier.iter().find(|other| is_program(other) && other.clusters != client.clusters) {
         Some(other) => {
             let text = format!("{} uses another cluster than {}", client.name, other.name);
             Err(Diagnostic::new(tree.field("cluster").unwrap_or(tree).span.clone(), text)

@@ -1,5 +1,7 @@
 //! Builds the `topics` section: the topics that exist at 0.0 s.
 
+use wire::sorted::SortedSet;
+
 use crate::diagnostic::Diagnostic;
 use crate::format::settings::{ConfigScope, settings};
 use crate::syntax::read;
@@ -9,15 +11,16 @@ use crate::{Cluster, Topic};
 pub(crate) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
     let brokers = cluster.initial_brokers();
     let mut topics: Vec<Topic> = Vec::new();
+    let mut names = SortedSet::new();
     for tree in root.field("topics").map_or(&[][..], Tree::one_or_many) {
         let name_tree = tree.required("name")?;
         let name = read::string(name_tree)?;
         check_topic_name(&name).map_err(|message| name_tree.error(message))?;
-        if topics.iter().any(|t| t.name == name) {
+        if !names.insert(read::text(name_tree)?) {
             return Err(name_tree.error(format!("two topics are called \"{name}\"")));
         }
         let replicas = replicas(tree)?;
-        let assignment = tree.field("assignment").map(|a| assignment(a, cluster)).transpose()?;
+        let assignment = tree.field("assignment").map(|a| assignment(a, cluster, &brokers)).transpose()?;
         if let (Some(_), Some(other)) = (&assignment, tree.field("partitions").or(replicas)) {
             return Err(other
                 .error("this cannot be combined with assignment, which already determines it")
@@ -82,23 +85,15 @@ pub(crate) fn check_topic_name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn assignment(tree: &Tree, cluster: &Cluster) -> Result<Vec<Vec<i32>>, Diagnostic> {
-    let (brokers, initial) = (cluster.brokers(), cluster.initial_brokers());
+/// `initial` are the brokers that run at 0.0 s.
+fn assignment(tree: &Tree, cluster: &Cluster, initial: &[i32]) -> Result<Vec<Vec<i32>>, Diagnostic> {
     let mut all: Vec<Vec<i32>> = Vec::new();
     for row in tree.one_or_many() {
         let mut replicas: Vec<i32> = Vec::new();
         for id in row.one_or_many() {
             let broker: i32 = read::integer(id)?;
-            if !brokers.contains(&broker) {
-                let known: Vec<String> = brokers.iter().map(i32::to_string).collect();
-                return Err(id
-                    .error(format!("there is no broker {broker}"))
-                    .help(format!("brokers: {}", known.join(", "))));
-            }
             if !initial.contains(&broker) {
-                return Err(id
-                    .error(format!("broker {broker} starts later than this topic"))
-                    .help("move replicas to it with kafka-reassign-partitions"));
+                return Err(absent_broker(id, broker, cluster));
             }
             if replicas.contains(&broker) {
                 return Err(id.error(format!("broker {broker} appears twice in the replicas of a partition")));
@@ -114,4 +109,16 @@ fn assignment(tree: &Tree, cluster: &Cluster) -> Result<Vec<Vec<i32>>, Diagnosti
         return Err(tree.error("found no partition, expected at least one such as [1, 2, 3]"));
     }
     Ok(all)
+}
+
+fn absent_broker(place: &Tree, broker: i32, cluster: &Cluster) -> Diagnostic {
+    let brokers = cluster.brokers();
+    if brokers.contains(&broker) {
+        return place
+            .error(format!("broker {broker} starts later than this topic"))
+            .help("move replicas to it with kafka-reassign-partitions");
+    }
+
+    let known: Vec<String> = brokers.iter().map(i32::to_string).collect();
+    place.error(format!("there is no broker {broker}")).help(format!("brokers: {}", known.join(", ")))
 }

@@ -9,17 +9,23 @@ mod steps;
 
 use std::fmt::Display;
 
+use wire::sorted::SortedSet;
+
 use crate::Scenario;
+use crate::syntax::lines::LineIndex;
 use crate::syntax::tree::Tree;
 
 struct Warnings<'a> {
     text: &'a str,
+    /// Built for the first warning.
+    lines: Option<LineIndex>,
+    known: SortedSet<String>,
     list: Vec<String>,
 }
 
 /// `root` and `scenario` have their variant and overrides applied. `text` is the file.
 pub(crate) fn warnings(root: &Tree, scenario: &Scenario, text: &str) -> Vec<String> {
-    let mut warnings = Warnings { text, list: Vec::new() };
+    let mut warnings = Warnings { text, lines: None, known: SortedSet::new(), list: Vec::new() };
     settings::check(root, scenario, &mut warnings);
     steps::check(root, scenario, &mut warnings);
     warnings.list
@@ -35,12 +41,14 @@ impl Warnings<'_> {
 
     fn add(&mut self, place: &Tree, name: &str, reason: impl Display) {
         // A value from `--set` has no place in the file.
-        let before = self.text.get(..place.span.start).filter(|before| !before.is_empty());
-        let line =
-            before.map_or(String::new(), |before| format!("line {}: ", before.matches('\n').count() + 1));
+        let lines = self.lines.get_or_insert_with(|| LineIndex::new(self.text));
+        let line = match place.span.start {
+            0 => String::new(),
+            offset => format!("line {}: ", lines.line(offset)),
+        };
 
         let warning = format!("{line}\"{name}\" has no effect: {reason}");
-        if !self.list.contains(&warning) {
+        if self.known.insert(warning.clone()) {
             self.list.push(warning);
         }
     }

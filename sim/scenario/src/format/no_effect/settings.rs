@@ -3,7 +3,7 @@
 use broker_core::config::no_effect_reason;
 use broker_core::metadata::ResourceType;
 use reports::condense;
-use wire::sorted::SortedSet;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::{Warnings, items};
 use crate::format::build::short_forms;
@@ -58,8 +58,11 @@ pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_
         }
     }
 
+    let entries = root.field("clients").map_or(&[][..], Tree::entries);
+    let trees: SortedMap<&str, &Tree> =
+        entries.iter().map(|entry| (entry.key.as_str(), &entry.value)).collect();
     for client in &scenario.clients {
-        let kind = root.field("clients").and_then(|all| all.field(&client.name)?.entries().first());
+        let kind = trees.get(client.name.as_str()).and_then(|tree| tree.entries().first());
         if let Some(kind) = kind {
             check_client(client, &kind.value, warnings);
         }
