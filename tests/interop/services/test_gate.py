@@ -140,6 +140,15 @@ def test_an_accepted_finding_does_not_hide_a_new_one_in_the_same_run(gate: Gate,
     assert any("no-progress" in entry for entry in saved["entries"])
 
 
+def test_an_orderly_exit_at_the_start_is_quoted_with_its_cause(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    lines = ["orders has 3 partitions instead of 8", *(f"closing {part}" for part in "abcdef"), "done"]
+    start = SERVICE.split("def failed")[0] + "producer.list_topics()\n"
+    (tmp_path / "billing.py").write_text(start + "".join(f"os.write(2, b'{line}\\n')\n" for line in lines))
+
+    done = highwater(*shlex.split(f"test {OPTIONS} -- python3 billing.py"))
+    assert done.returncode == 1 and f"| {lines[0]}" in done.stdout, done.stdout + done.stderr
+
+
 def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp_path: pathlib.Path) -> None:
     # The first start is that of the run without faults, so the signal comes while faults are being tried.
     starts = tmp_path / "starts"

@@ -87,6 +87,23 @@ def test_a_deadlock_is_shown_behind_a_wrapper_script(highwater: Highwater, tmp_p
     assert 'billing.py", line 10 in audit' in (tmp_path / "run.log").read_text()
 
 
+def test_a_blocked_task_of_another_thread_comes_before_idle_threads(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    source = """\
+import asyncio, socket, threading
+socket.create_server(("", 80)).detach()
+async def report(errors):
+    while True:
+        await errors.put("failed")
+threading.Thread(target=asyncio.run, args=[report(asyncio.Queue(1))]).start()
+"""
+    idle = "threading.Thread(target=lambda: threading.Event().wait()).start()\n"
+    write(tmp_path, source + idle * 8, WAIT)
+
+    text = " ".join(highwater(*RUN, "--stacks-at", "3s").stdout.split())
+    assert "innermost call first: Task-1 [asyncio task] put (queues.py:" in text, text
+    assert all(f"(billing.py:{line})" in text for line in [5, *range(7, 15)]), text
+
+
 def test_stacks_at_a_time_leave_the_run_as_it_is(highwater: Highwater, tmp_path: pathlib.Path) -> None:
     source = """\
 import asyncio, socket
