@@ -85,6 +85,8 @@ pub struct Options {
 pub struct Outcome {
     /// The report. It has no digest, since no two runs are equal.
     pub report: RunReport,
+    /// The data of each violation of the report.
+    pub findings: Vec<checkers::suite::Finding>,
     /// The clients' history as EDN, if [`Options::history`] is set.
     pub edn: Option<String>,
     /// All that programs have printed, if [`Options::output`] is set.
@@ -119,7 +121,13 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
     if env.supports(Capability::LogEndOffsets).is_err() {
         report.partitions.iter_mut().for_each(|partition| partition.log_end = None);
     }
-    Ok(Outcome { report, edn: runner.observer.take_history(), output: runner.observer.take_transcript() })
+    let findings = runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect();
+    Ok(Outcome {
+        report,
+        findings,
+        edn: runner.observer.take_history(),
+        output: runner.observer.take_transcript(),
+    })
 }
 
 /// Starts the nodes of a run, and the proxy of its clients.

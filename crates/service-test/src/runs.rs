@@ -4,6 +4,7 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
+use checkers::{Detail, ProgramDiagnosis};
 use reports::scope::Unapplied;
 use reports::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use scenario::program::ProgramHost;
@@ -57,6 +58,8 @@ pub struct Run {
     starts: Vec<f64>,
     /// The mistake behind each violation of the report, if the program has made one. Empty on real nodes.
     pub mistakes: Vec<Option<String>>,
+    /// The diagnoses of each violation of the report.
+    pub diagnoses: Vec<Vec<ProgramDiagnosis>>,
     /// The file of the saved failure that it repeats.
     pub kept_as: Option<PathBuf>,
     /// True if it fails in another way than that saved failure.
@@ -99,6 +102,7 @@ impl Run {
             census: Vec::new(),
             starts: Vec::new(),
             mistakes: Vec::new(),
+            diagnoses: Vec::new(),
             kept_as: None,
             differs_from_kept: false,
             failure_kind: None,
@@ -285,6 +289,13 @@ pub enum ExecuteError {
     Cancelled,
 }
 
+fn diagnoses(finding: &checkers::suite::Finding) -> Vec<ProgramDiagnosis> {
+    match &finding.violation.detail {
+        Detail::Program { diagnoses, .. } => diagnoses.to_vec(),
+        _ => Vec::new(),
+    }
+}
+
 /// Describes an invalid scenario without quoting it, since the user has written only options.
 fn invalid_options(error: &LoadError) -> String {
     match error {
@@ -357,9 +368,13 @@ impl Executor {
         let (_, scenario) = self.load(&setup.options.file_name(seed), &setup.document(&episodes))?;
         let handle = Some(self.handle.clone());
         if let Some(shared) = &self.live {
-            let report = live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?.report;
+            let live::Outcome { report, findings, .. } =
+                live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?;
             let result = CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None };
-            return Ok(Run::new(setup, episodes, result));
+            return Ok(Run {
+                diagnoses: findings.iter().map(diagnoses).collect(),
+                ..Run::new(setup, episodes, result)
+            });
         }
 
         let mut outcome =
@@ -371,6 +386,7 @@ impl Executor {
         outcome.report.programs.values_mut().for_each(|program| program.unseen_wait = None);
 
         Ok(Run {
+            diagnoses: outcome.findings.iter().map(diagnoses).collect(),
             census: std::mem::take(&mut outcome.census),
             starts: outcome.starts.remove(&setup.options.name).unwrap_or_default(),
             mistakes: outcome

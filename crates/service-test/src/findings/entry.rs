@@ -1,13 +1,15 @@
-//! The file of accepted findings: a JSON list, which may have comments and trailing commas as a scenario may.
+//! The test's entries in the file of accepted findings.
 
-use std::io::ErrorKind;
 use std::path::Path;
 
-use scenario::{Checker, tree};
+use scenario::Checker;
+use search::accepted_file::{self, EntryOwner, EntryPlace};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::diagnosis::{self, DiagnosisPattern};
 use super::pattern::{self, FaultPattern};
+use super::wording::is_released_quote;
 use super::{CANNOT_RUN, Finding, NOT_RECOVERED};
 use crate::faults::episode::Fault;
 
@@ -18,8 +20,14 @@ pub const FILE_SUFFIX: &str = "-accepted.json";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
+    /// Its position in the file, counted from 1.
+    #[serde(skip)]
+    pub number: usize,
     pub finding: String,
     mistake: Option<String>,
+    /// Each must match a diagnosis of the finding.
+    #[serde(default)]
+    pub(super) diagnosis: Vec<DiagnosisPattern>,
     /// Each must match a fault of the run.
     #[serde(default)]
     pub(super) faults: Vec<FaultPattern>,
@@ -35,10 +43,14 @@ impl Entry {
         let libraries = finding.libraries.join("\n").to_lowercase();
         self.finding == finding.name
             && self.mistake.as_ref().is_none_or(|mistake| finding.mistake.as_ref() == Some(mistake))
+            && self.diagnosis.iter().all(|pattern| finding.diagnoses.iter().any(|it| pattern.matches(it)))
             && self.is_tried_by(&finding.faults)
             && (self.library.is_empty()
                 || self.library.iter().any(|name| libraries.contains(&name.to_lowercase())))
-            && self.text.as_ref().is_none_or(|text| finding.text.contains(text))
+            && self
+                .text
+                .as_ref()
+                .is_none_or(|text| finding.text.contains(text) || is_released_quote(text, finding))
     }
 
     /// Returns true if a run with these faults could show the finding.
@@ -46,9 +58,9 @@ impl Entry {
         self.faults.iter().all(|pattern| faults.iter().any(|fault| pattern.matches(fault)))
     }
 
-    fn new(mut value: Value) -> Result<Entry, String> {
+    fn new(mut value: Value, place: EntryPlace) -> Result<Entry, String> {
         // As in a scenario, a single string is accepted in place of a list.
-        for key in ["faults", "library"] {
+        for key in ["diagnosis", "faults", "library"] {
             if let Some(one) = value.get_mut(key).filter(|it| it.is_string()) {
                 *one = json!([one.take()]);
             }
@@ -62,10 +74,7 @@ impl Entry {
                 entry.finding
             ));
         }
-        if entry.reason.trim().is_empty() {
-            return Err("\"reason\" is empty; say why the team accepts this finding".to_owned());
-        }
-        Ok(entry)
+        Ok(Entry { number: place.number, ..entry })
     }
 }
 
@@ -74,8 +83,11 @@ pub(super) fn suggest(finding: &Finding) -> String {
     let faults = crate::options::without_repeats(finding.faults.iter().map(pattern::describe));
     let mistake =
         finding.mistake.as_ref().map_or(String::new(), |it| format!(" \"mistake\": {},", json!(it)));
+    let diagnosis =
+        finding.diagnoses.iter().find(|it| diagnosis::identifies_bug(it)).map(diagnosis::describe);
+    let diagnosis = diagnosis.map_or(String::new(), |it| format!(" \"diagnosis\": {},", json!(it)));
     format!(
-        "{{ \"finding\": {},{mistake} \"faults\": {}, \"reason\": \"\" }}",
+        "{{ \"finding\": {},{mistake}{diagnosis} \"faults\": {}, \"reason\": \"\" }}",
         json!(finding.name),
         json!(faults)
     )
@@ -83,30 +95,12 @@ pub(super) fn suggest(finding: &Finding) -> String {
 
 /// Reads the entries of a file, which need not exist. An error is a complete message.
 pub fn read(path: &Path) -> Result<Vec<Entry>, String> {
-    let text = match std::fs::read_to_string(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        text => text.map_err(|error| format!("error: {} cannot be read: {error}", path.display()))?,
-    };
-    parse(&text).map_err(|(line, problem)| {
-        let help = "the file is a list of the entries that a failed test prints: [ { … }, { … } ]";
-        format!("error: {}:{line}: {problem}\n  = help: {help}", path.display())
-    })
+    accepted_file::read(path, EntryOwner::Test, Entry::new)
 }
 
 /// An error has a line, counted from 1, and the problem.
 pub fn parse(text: &str) -> Result<Vec<Entry>, (usize, String)> {
-    let text = text.trim_start_matches('\u{feff}');
-    if text.trim().is_empty() {
-        return Ok(Vec::new());
-    }
-
-    let line_at = |offset: usize| {
-        1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|it| **it == b'\n').count()
-    };
-    let list = tree::parse(text).map_err(|error| (line_at(error.span.start), error.text))?;
-    let entry =
-        |tree: &tree::Tree| Entry::new(tree.to_json()).map_err(|problem| (line_at(tree.span.start), problem));
-    list.one_or_many().iter().map(entry).collect()
+    accepted_file::parse(text, EntryOwner::Test, Entry::new)
 }
 
 #[cfg(test)]

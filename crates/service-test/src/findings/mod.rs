@@ -1,13 +1,16 @@
 //! The findings of a failed run, and the lists of known findings: a team's accepted ones, and the bugs of libraries.
 //!
-//! A finding is known by its checker, its mistake and its faults. Seeds, times and the wording of the report are no part
-//! of it, so an entry survives changes of the program and of Highwater.
+//! A finding is known by its checker, its mistake, its diagnoses and its faults. Seeds, times and the wording of the
+//! report are no part of it, so an entry survives changes of the program and of Highwater.
 
+mod diagnosis;
 pub mod entry;
 mod pattern;
+mod wording;
 
 use std::sync::LazyLock;
 
+use checkers::ProgramDiagnosis;
 use reports::{Crash, Verdict};
 use scenario::Checker;
 use search::sweep::failure_id::FailureId;
@@ -31,6 +34,8 @@ pub struct Finding {
     /// The name of a checker, or else of the verdict.
     pub name: String,
     pub mistake: Option<String>,
+    pub diagnoses: Vec<ProgramDiagnosis>,
+    pub program: String,
     /// The faults of the run that have fired.
     pub faults: Vec<Fault>,
     pub libraries: Vec<String>,
@@ -55,6 +60,7 @@ impl Finding {
         let mut findings: Vec<Finding> = broken
             .map(|(index, violation)| Finding {
                 mistake: run.mistakes.get(index).cloned().flatten(),
+                diagnoses: run.diagnoses.get(index).cloned().unwrap_or_default(),
                 ..Finding::new(run, &violation.name, format!("{}\n{printed}", violation.explanation))
             })
             .collect();
@@ -62,17 +68,27 @@ impl Finding {
             let name = if report.verdict == Verdict::Liveness { NOT_RECOVERED } else { CANNOT_RUN };
             findings.push(Finding::new(run, name, printed));
         }
+
+        // A crash can lead to any finding, such as a lost result.
+        for finding in &mut findings {
+            finding.diagnoses.extend(run.crashes().map(|crash| ProgramDiagnosis::ExitCode(crash.exit_code)));
+        }
         findings
     }
 
     fn of_crash(run: &Run, crash: &Crash) -> Finding {
-        Finding::new(run, Checker::Crash.name(), crash.text.clone())
+        Finding {
+            diagnoses: vec![ProgramDiagnosis::ExitCode(crash.exit_code)],
+            ..Finding::new(run, Checker::Crash.name(), crash.text.clone())
+        }
     }
 
     fn new(run: &Run, name: &str, text: String) -> Finding {
         Finding {
             name: name.to_owned(),
             mistake: None,
+            diagnoses: Vec::new(),
+            program: run.setup.options.name.clone(),
             faults: run.fired_faults(),
             libraries: run.program().map(|program| program.libraries.clone()).unwrap_or_default(),
             text,
@@ -127,7 +143,9 @@ mod tests {
         assert!(LIBRARY_BUGS.len() > 10);
         for bug in LIBRARY_BUGS.iter() {
             assert!(
-                bug.text.is_some() || !bug.library.is_empty() && !bug.faults.is_empty(),
+                bug.text.is_some()
+                    || !bug.diagnosis.is_empty()
+                    || !bug.library.is_empty() && !bug.faults.is_empty(),
                 "{}",
                 bug.reason
             );

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use checkers::ProgramDiagnosis;
 use reports::plain::{counted, sanitize_line};
 use reports::{FinalState, InputOutcome, PlaceRole};
-use scenario::Checker;
 use serde_json::{Value, json};
 
 use super::{INTERNAL_SUFFIXES, InputSet, Reference};
@@ -243,9 +243,10 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
 
 /// Says where the expected value of a wrong result is from, and how to leave its field out.
 pub fn advice_on_field(run: &Run) -> Option<String> {
-    let violation = run.result.report.violations.iter().find(|it| it.name == Checker::WrongResult.name())?;
-    let mut names = run.setup.observed.usual.fields.keys().map(|field| &field.name);
-    let name = names.find(|name| violation.explanation.contains(&format!("field \"{name}\"")))?;
+    let name = run.diagnoses.iter().flatten().find_map(|diagnosis| match diagnosis {
+        ProgramDiagnosis::WrongField(name) => Some(name),
+        _ => None,
+    })?;
     let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-".contains(c));
     let quote = if is_plain { "" } else { "'" };
     Some(format!(

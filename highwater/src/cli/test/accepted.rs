@@ -27,7 +27,7 @@ impl Summary<'_> {
                 None if self.results.tried_entries.contains(&index) => EntryState::Gone,
                 None => EntryState::Untried,
             };
-            (index + 1, entry, state)
+            (entry.number, entry, state)
         })
     }
 
