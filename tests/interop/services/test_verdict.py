@@ -76,6 +76,26 @@ else:
     assert "commit-before-result" not in report
 
 
+def test_a_fault_lasts_until_the_service_reacts(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    refusal = {"api": "Produce", "from": "billing", "topic": "invoices", "times": "always", "do": {"error": "INVALID_RECORD"}}
+    on_error = {"exits_twice": "os._exit(1)", "finishes": "send('orders.DLT', name)", "commits_early": "None"}
+    for reaction, action in on_error.items():
+        others = [other for other in on_error if other != reaction]
+        code, _, report = run(
+            highwater,
+            tmp_path,
+            f"send('invoices', name, on_delivery=lambda error, _: error and {action}); producer.flush()",
+            {"to": "invoices"},
+            {"intercept": refusal, "as": "refusal"},
+            {"expect": {"intercept": "refusal", "hits": {"at_least": 1}}},
+            {"expect": {"client": "billing", "reacts": reaction}, "within": "30s"},
+            {"expect": {"client": "billing", "reacts": {"not": others}}},
+            {"release": "refusal"},
+        )
+        assert all(step["held"] for step in json.loads(report)["steps"]), report
+        assert code == (3 if reaction == "commits_early" else 0), report
+
+
 def test_an_input_is_not_its_own_result(highwater: Highwater, tmp_path: pathlib.Path) -> None:
     handler = "if not name.startswith('paid') and name != 'shop-5': send('orders', 'paid ' + name)"
     code, counts, report = run(highwater, tmp_path, handler, {"to": "orders"})
