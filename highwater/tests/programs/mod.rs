@@ -176,6 +176,17 @@ fn a_program_that_does_not_work_never_passes() {
 }
 
 #[test]
+fn a_program_may_exit_for_as_long_as_an_intercept_lasts() {
+    let app = json!({ "app": { "program": { "command": ["./probe", "text"], "restart": "100ms" } } });
+    let steps = json!([
+        { "intercept": { "api": "ApiVersions", "from": "app", "do": "drop_request", "times": 70 } },
+        { "expect": { "client": "app", "starts": 71 }, "within": "60s" },
+        { "wait": "1s" },
+    ]);
+    Project::new(app, steps).run("", 0);
+}
+
+#[test]
 fn a_program_that_copes_without_a_system_call_gets_a_warning() {
     let report = Project::of(json!({ "command": ["./probe", "unknown-call"] })).run("", 0);
     assert!(report["warnings"].to_string().contains("msgget"), "{report}");

@@ -33,7 +33,7 @@ pub enum Mistake {
     PartialResults,
     /// An input without a result was committed, and a dependency had a fault since its fetch.
     CommitDespiteFault,
-    /// An input without its result is in a topic that the delivery does not name, and that the program does not read.
+    /// After a failed send, the input went to a topic that the delivery does not name and the program does not read.
     Parked,
     /// A producer stated that a message was sent before it was acknowledged.
     StatedBeforeAck,
@@ -136,9 +136,7 @@ impl Mistake {
             Mistake::CommitDespiteFault => {
                 "If a call to a dependency fails, repeat it, or stop without committing the offset."
             }
-            Mistake::Parked => {
-                "If that topic is for inputs that the program gives up, name it with --dead-letters of `highwater test`, or in dead_letters of the delivery. If it is for retries, the program must consume it."
-            }
+            Mistake::Parked => "If the topic is for retries, the program must consume it.",
             Mistake::NotIdempotent => {
                 "Kafka delivers such records again: make the handler idempotent, for example with a unique key."
             }

@@ -11,6 +11,7 @@ use crate::handling::Handling;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
+use crate::program::journal::Act;
 use crate::program::log::Fate;
 
 /// The number of a topic's first inputs that show what the program uses the topic for.
@@ -49,15 +50,14 @@ impl<'a> Case<'a> {
             }
             _ => format!("{name} {}.", self.shortfall(results, assessment)),
         };
-        let parked = self.explain_parked(results, assessment, &gap);
-        if is_sent && parked.is_none() && !(is_nowhere && gap.place.role == PlaceRole::Results) {
+        if is_sent && !(is_nowhere && gap.place.role == PlaceRole::Results) {
             headline += &format!(" A record for {} is lost.", gap.place.name);
         }
-        let explanation = parked
-            .or_else(|| self.explain_relayed(input, &gap))
+        let explanation = (self.explain_relayed(input, &gap))
             .or_else(|| self.explain_retried(results, assessment, &gap))
             .unwrap_or_else(|| self.adapt_to_share_group(input, self.explain_missing(input, &gap)))
             .diagnosed(diagnosis);
+        let explanation = self.with_parking(explanation, results, assessment);
         let explanation = self.with_hung_call(explanation);
         explanation.finding(Checker::MissingResult, self.subject(), &headline).add_with(findings, &|| {
             Handling { is_partial: !is_nowhere, ..self.input_handling(input, &assessment.traces, None) }
@@ -103,19 +103,30 @@ impl<'a> Case<'a> {
         Some(if is_of_other { Explanation { mistake: Mistake::Unknown, ..explanation } } else { explanation })
     }
 
-    /// Explains an input that the program has written to an undeclared topic in place of its result. The frames cannot
-    /// show whether anything will ever read that topic, so the input still lacks its result.
-    pub(super) fn explain_parked(
+    /// Adds to an explanation that the program has written the input to an undeclared topic in place of its result. The
+    /// frames cannot show whether anything will ever read that topic, so the input still lacks its result.
+    pub(super) fn with_parking(
         &self,
+        mut loss: Explanation,
         results: &Results<'_>,
         assessment: &Assessment,
-        gap: &Gap<'_>,
-    ) -> Option<Explanation> {
-        // The program had no reason to give up an input whose result was acknowledged.
-        if self.gone(&gap.trace.sends).is_some() {
-            return None;
-        }
+    ) -> Explanation {
+        let Some((topic, sent)) = self.parking(results, assessment) else { return loss };
 
+        loss.facts += &format!(
+            " {} wrote the input to {topic} at {}. If that topic is for inputs that the program gives up, declare it \
+             with `highwater test --dead-letters {topic}`, or in dead_letters of the delivery.",
+            self.who(sent.run),
+            self.time(sent.at)
+        );
+        if loss.mistake == Mistake::FailureIgnored {
+            loss.mistake = Mistake::Parked;
+        }
+        loss
+    }
+
+    /// Returns the undeclared topic in which an input is parked, and the request that wrote it there.
+    fn parking<'r>(&self, results: &'r Results<'_>, assessment: &Assessment) -> Option<(&'r str, Act)> {
         // An audit log or a changelog also has the inputs that went well, and explains no loss. A few parked inputs
         // may have got their results after a redelivery.
         let is_for_failures = |topic: &str| {
@@ -129,12 +140,7 @@ impl<'a> Case<'a> {
         })?;
 
         let sent = trace.results.iter().rev().find_map(|record| record.act)?;
-        Some(Mistake::Parked.because(format!(
-            "{} wrote it to {} at {}, which is declared neither for results nor for dead letters.",
-            self.who(sent.run),
-            place.name,
-            self.time(sent.at)
-        )))
+        Some((place.name.as_str(), sent))
     }
 
     /// Explains a gap in a topic that only another program writes, such as the relay of an outbox. A commit before

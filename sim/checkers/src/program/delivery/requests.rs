@@ -126,12 +126,10 @@ impl<'a> Case<'a> {
         let is_cause = |end: &End| Some(end.at) < self.journal.stopped_at && !is_overtaken;
         let end = self.end_soon_after(request.last_act()).filter(is_cause);
         let mut explanation = self
-            .explain_parked(results, assessment, &gap)
-            .or_else(|| self.explain_lost_record(request, &gap, end))
+            .explain_lost_record(request, &gap, end)
             .unwrap_or_else(|| self.explain_unsent_result(request, &gap, end));
         // Neither waiting nor checking would make two writes atomic.
-        let is_symptom =
-            !matches!(explanation.mistake, Mistake::Cluster | Mistake::WeakAcks | Mistake::Parked);
+        let is_symptom = !matches!(explanation.mistake, Mistake::Cluster | Mistake::WeakAcks);
         if handled.is_partial() && is_symptom && gap.place.traces.relay.is_none() {
             explanation.mistake = Mistake::DualWrite;
         }
@@ -148,6 +146,7 @@ impl<'a> Case<'a> {
         }
         explanation.facts += &self.refusal(message, &gap).unwrap_or_default();
         explanation.facts += &faults;
+        let explanation = self.with_parking(explanation, results, assessment);
 
         let (name, shortfall) = (self.names.format(message), self.shortfall(results, assessment));
         let headline = format!("{name} {shortfall}. {}.", self.exchange(request));

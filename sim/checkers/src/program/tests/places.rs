@@ -273,14 +273,15 @@ fn a_commit_before_the_last_result_is_a_warning() {
 fn an_input_in_an_undeclared_topic_is_parked_unless_all_inputs_go_there() {
     for (script, mistake) in [
         ("send 1 INVALID_RECORD; to parked; send 1", Mistake::Parked),
-        ("to parked; send 1", Mistake::Parked),
+        ("to parked; send 1", Mistake::Unknown),
         ("send 1 INVALID_RECORD; to parked; send 1 INVALID_RECORD", Mistake::FailureIgnored),
         ("send 1 INVALID_RECORD; to audit; send 0; send 1", Mistake::FailureIgnored),
     ] {
         let verdict = play(TOPIC, &format!("fetch 0 2; send 0; {script}; commit 2")).judge();
         let finding = &verdict.findings[0];
         assert_eq!(finding.mistake(), mistake, "{script}");
-        assert_eq!(finding.violation.text.contains("--dead-letters"), mistake == Mistake::Parked, "{script}");
+        let has_hint = finding.violation.text.contains("--dead-letters");
+        assert_eq!(has_hint, mistake != Mistake::FailureIgnored, "{script}");
     }
 }
 
