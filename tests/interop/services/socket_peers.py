@@ -95,6 +95,29 @@ def insert_rows() -> list[object]:
         return [failed, [row for (row,) in database.execute("select id from t order by id")]]
 
 
+def insert_twice() -> list[object]:
+    """Writes two rows in a transaction, in each way. Returns the errors with the server's state, and the rows."""
+    import psycopg
+
+    errors = []
+    with psycopg.connect() as database:
+        database.execute("create table t (id int)")
+        database.commit()
+        for way in ["query", "prepared", "pipeline", "query"]:
+            try:
+                if way == "query":
+                    database.execute("insert into t values (1); insert into t values (2)")
+                elif way == "pipeline":
+                    database.cursor().executemany("insert into t values (%s)", [[3], [4]])
+                else:
+                    for row in 5, 6:
+                        database.execute("insert into t values (%s)", [row], prepare=True)
+            except psycopg.OperationalError as error:
+                errors.append(f"{type(error).__name__} {database.info.transaction_status.name}")
+            database.commit()
+        return [*errors, *(row for (row,) in database.execute("select id from t order by id"))]
+
+
 def take_over(path: str) -> list[object]:
     """Replaces a socket as a server does at its start."""
     connect()

@@ -90,6 +90,14 @@ def test_sql_commit(run: Run, action: object, rows: list[int]) -> None:
     assert f"gave [[0, 1, 2, 3], {rows}]" in report
 
 
+def test_sql_write(run: Run) -> None:
+    # A rule does not see the hits of earlier rules, so each hits the second write of a transaction.
+    codes = enumerate(["40P01", "40001", "55P03"], start=1)
+    steps = [{"intercept": {"api": "SqlWrite", "skip": skip, "do": {"sqlstate": code}}} for skip, code in codes]
+    report = run({"postgres": {}}, peer("insert_twice", needs=["store"]), steps)
+    assert "gave ['DeadlockDetected INERROR', 'SerializationFailure INERROR', 'LockNotAvailable INERROR', 1, 2]" in report
+
+
 @pytest.mark.parametrize(
     ("intercept", "message"),
     [

@@ -218,3 +218,44 @@ def test_the_option_adds_a_probe_that_needs_permission(highwater: Highwater, tmp
     (tmp_path / "s.json").write_text(done.stdout)
     refusal = highwater("run", "s.json")
     assert refusal.returncode == 2 and "sh -c ./alive" in refusal.stderr, done.stderr + refusal.stderr
+
+
+CALLER = """\
+import urllib.request
+from confluent_kafka import Consumer
+
+def charge(order):
+    while True:
+        try:
+            return urllib.request.urlopen("http://payments:9000", order, TIMEOUT).read()
+        except OSError:
+            pass
+
+group = {"group.id": "g", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+consumer = Consumer({"bootstrap.servers": "localhost:9092", **group})
+consumer.subscribe(["orders"])
+while True:
+    if message := consumer.poll(1):
+        charge(message.value())
+        if message.offset() == 3:
+            consumer.pause(consumer.assignment())
+        print(message.value().decode())
+        consumer.commit(message, asynchronous=False)
+"""
+
+
+@pytest.mark.parametrize("timeout", [None, 2])
+def test_only_a_call_that_still_hangs_explains_a_stall(
+    highwater: Highwater, tmp_path: pathlib.Path, timeout: int | None
+) -> None:
+    hang = {"intercept": {"api": "HttpRequest", "do": "drop_response", "close": "never"}, "as": "call"}
+    steps = [hang, {"expect": {"intercept": "call", "hits": 1}}, {"release": "call"}]
+    write(tmp_path, CALLER.replace("TIMEOUT", str(timeout)), steps, delivery=DELIVERY)
+    scenario = json.loads((tmp_path / "s.json").read_text())
+    scenario["clients"]["payments"] = {"http_stub": {"port": 9000}}
+    (tmp_path / "s.json").write_text(json.dumps(scenario))
+
+    report = " ".join(highwater(*RUN).stdout.split())
+    assert "no-progress" in report
+    for text in ["still waits for the call that it made to payments", "needs a timeout"]:
+        assert (text in report) == (timeout is None), report

@@ -184,7 +184,7 @@ class Cluster:
         topic: str | None = None,
         group: str | None = None,
         skip: int | None = None,
-        times: int | Literal["always"] | None = None,
+        times: int | Literal["always", "retries"] | None = None,
         close: bool | None = None,
         optional: bool | None = None,
     ) -> Intercept:

@@ -95,8 +95,13 @@ impl Incidents {
         client: Option<&Arc<str>>,
         fault: DependencyFault,
     ) -> Option<&mut Incident> {
-        let mut lasting = self.all.iter_mut().filter(|it| it.until.is_none());
-        lasting.rfind(|it| (it.fault, &it.dependency, it.client.as_ref()) == (fault, dependency, client))
+        let latest_first = self.all.iter_mut().rev();
+        let mut same = latest_first
+            .filter(|it| (it.fault, &it.dependency, it.client.as_ref()) == (fault, dependency, client));
+        match fault {
+            DependencyFault::Hung => same.find(|it| it.until.is_none()),
+            _ => same.next().filter(|it| it.until.is_none()),
+        }
     }
 
     /// The end of a process closes its connections.
