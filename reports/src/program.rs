@@ -125,6 +125,8 @@ pub struct Outcomes {
     pub state: BTreeMap<String, FinalState>,
     /// The share groups for which the program has fetched.
     pub share_groups: BTreeSet<String>,
+    /// The last time at which the program was asked to stop, on the clock of [`InputTimes`].
+    pub stopped_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -154,8 +156,7 @@ pub struct InputTimes {
     /// For a record, this is by its producer's clock.
     pub sent_ms: Option<u64>,
     pub fetched_ms: Option<u64>,
-    /// The first and the last result, in any place. The lines of a command have no time.
-    pub first_result_ms: Option<u64>,
+    /// The last result in any place. For a line of a command, this is when the command first printed it.
     pub last_result_ms: Option<u64>,
     /// The first commit beyond it, provided that commits never go back, or the response to a request.
     pub committed_ms: Option<u64>,

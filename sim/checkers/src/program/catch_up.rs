@@ -42,6 +42,8 @@ const MAX_EXTENSIONS: u64 = 10;
 /// The time between two runs of a results command doubles from the first of these to the second.
 const MIN_COMMAND_INTERVAL: Nanos = Nanos::from_millis(500);
 const MAX_COMMAND_INTERVAL: Nanos = Nanos::from_millis(8_000);
+/// The time in which a program that is cut off can finish a burst of results.
+const CUTOFF_GRACE: Nanos = Nanos::from_millis(9_000);
 
 /// The reason why the wait for a program has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +103,8 @@ pub struct Wait {
     commands: (SimTime, Nanos),
     wants_results: bool,
     cutoff: Option<Nanos>,
+    /// The first progress after the cutoff.
+    late_progress: Option<SimTime>,
 }
 
 impl Wait {
@@ -117,6 +121,7 @@ impl Wait {
             commands: (healed, Nanos::ZERO),
             wants_results: false,
             cutoff: None,
+            late_progress: None,
         }
     }
 
@@ -125,8 +130,8 @@ impl Wait {
         Wait { cutoff, ..self }
     }
 
-    pub fn is_cut_off(&self) -> bool {
-        self.cutoff.is_some_and(|cutoff| self.last_progress() >= self.healed + cutoff)
+    pub fn is_cut_off(&self, now: SimTime) -> bool {
+        self.late_progress.is_some_and(|at| now >= at + CUTOFF_GRACE)
     }
 
     /// Returns whether the last poll has asked for a run of the program's results commands.
@@ -180,7 +185,7 @@ impl Wait {
                 .then_some(Ending::ClusterUnavailable);
         };
         let crashes = journal.runs.iter().filter_map(|run| run.end).filter(|end| end.at.time > available);
-        if crashes.count() >= MAX_CRASHES * journal.latest.len() || self.is_cut_off() {
+        if crashes.count() >= MAX_CRASHES * journal.latest.len() || self.is_cut_off(now) {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
         let start =
@@ -199,6 +204,9 @@ impl Wait {
         }
         if version != self.version.0 && now.since(self.healed).0 / MAX_EXTENSIONS <= self.within.0 {
             self.version = (version, now);
+        }
+        if self.cutoff.is_some_and(|cutoff| self.last_progress() >= self.healed + cutoff) {
+            self.late_progress.get_or_insert(now);
         }
     }
 

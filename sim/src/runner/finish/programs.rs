@@ -142,7 +142,7 @@ impl ScenarioRunner {
             }
         };
         let have_caught_up = awaited.iter().all(|it| matches!(it.last, Some((Ending::CaughtUp, _))));
-        self.is_cut_off |= !have_caught_up && awaited.iter().any(|it| it.wait.is_cut_off());
+        self.is_cut_off |= !have_caught_up && awaited.iter().any(|it| it.wait.is_cut_off(env.now()));
         for Awaited { index, client, last, .. } in awaited {
             let Some((verdicts, (ending, situation))) = self.observer.verdicts.as_mut().zip(last) else {
                 continue;

@@ -123,6 +123,8 @@ impl<'a> Case<'a> {
                 judgement
             }
         };
+        let stops = self.journal.runs.iter().filter_map(|run| run.asked_to_stop);
+        judgement.outcomes.stopped_ms = stops.max().map(|at| at.millis());
         judgement.outcomes.share_groups = self.journal.share_groups.iter().map(ToString::to_string).collect();
         judgement.findings.iter_mut().for_each(|finding| self.allow_for_library(finding));
         judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));

@@ -262,12 +262,12 @@ impl<'a> Case<'a> {
             ((*place).clone(), self.shared.contents.of(trace.results.iter().map(|result| result.fingerprint)))
         });
         let made = used.iter().flat_map(|(_, trace)| &trace.results).filter_map(|result| result.at);
+        let listed = self.journal.external.values().filter_map(|it| it.first_listed.get(&message));
         let request = self.journal.requests.all.get(&message);
         let times = InputTimes {
             sent_ms: request.map(|request| request.sent.at.millis()),
             fetched_ms: request.map(|request| request.sent.at.millis()),
-            first_result_ms: made.clone().min().map(Stamp::millis),
-            last_result_ms: made.max().map(Stamp::millis),
+            last_result_ms: made.chain(listed.copied()).max().map(Stamp::millis),
             committed_ms: request.map(|request| request.last_act().at.millis()),
         };
 

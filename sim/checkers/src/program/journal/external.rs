@@ -22,6 +22,8 @@ pub struct External {
     pub state: Option<FinalState>,
     /// The number of runs of a command whose lines differed from those before.
     pub changes: u64,
+    /// For each message: the first run of a command that had a line for it.
+    pub first_listed: BTreeMap<Message, Stamp>,
     /// For each message: the time and the status of the last request that the stub did not answer with success.
     pub refused: BTreeMap<Message, (Stamp, u16)>,
 }
@@ -39,6 +41,9 @@ impl Journal {
             let names = shared.names.in_line(line, id.as_ref());
             let fingerprint = xxh3_64(line.as_bytes());
             external.tally.add(&names, shared.now, None, fingerprint);
+            for message in names.iter() {
+                external.first_listed.entry(*message).or_insert(shared.now);
+            }
             shared.contents.add(&names, fingerprint, &shared.secrets, || contents::of_row(line));
         }
         let first = lines.iter().find(|line| !line.trim().is_empty());
