@@ -17,6 +17,7 @@ use serde_json::Value;
 use sim::runner::environment::apache;
 use sim::runner::handle::Handle;
 use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
+use wire::sans_io::Nanos;
 use world::ObservedNodes;
 
 use crate::faults::FaultKind;
@@ -40,6 +41,8 @@ pub struct Executor {
     /// Set if the simulated nodes are Apache Kafka's.
     kafka: Option<ObservedNodes>,
     handle: Arc<Handle>,
+    /// See [`RunOptions::catch_up_cutoff`].
+    cutoff: Option<Nanos>,
     /// Returns true once there is no time left for shrinking.
     is_overdue: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Each run holds a read lock, so that [`Executor::cancel`] can wait for it. True once cancelled.
@@ -71,6 +74,8 @@ pub struct Run {
     pub is_rejected: bool,
     /// True if it fails only with each of its faults, and with each part of its setting.
     pub is_minimal: bool,
+    /// True if its program was stopped while it still made progress. Such a run has no verdict.
+    pub is_cut_off: bool,
 }
 
 /// The reason why a test ends before its last seed.
@@ -109,6 +114,7 @@ impl Run {
             help: None,
             is_rejected: false,
             is_minimal: false,
+            is_cut_off: false,
         }
     }
 
@@ -322,6 +328,7 @@ impl Executor {
             live,
             kafka,
             handle: Arc::default(),
+            cutoff: None,
             is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
             cancelled: RwLock::new(false),
         }
@@ -335,9 +342,18 @@ impl Executor {
             live: self.live.clone(),
             kafka: self.kafka.clone(),
             handle: Arc::default(),
+            cutoff: self.cutoff,
             is_overdue: self.is_overdue.clone(),
             cancelled: RwLock::new(false),
         }
+    }
+
+    pub fn with_cutoff(&self, cutoff: Option<Nanos>) -> Executor {
+        Executor { cutoff, ..self.fork() }
+    }
+
+    pub fn host(&self) -> &Arc<ProgramHost> {
+        &self.host
     }
 
     pub fn build(&self) -> &str {
@@ -377,8 +393,9 @@ impl Executor {
             });
         }
 
-        let mut outcome =
-            runner::run(&scenario, &RunOptions { handle, census: true, ..RunOptions::of_seed(seed) })?;
+        let options =
+            RunOptions { handle, census: true, catch_up_cutoff: self.cutoff, ..RunOptions::of_seed(seed) };
+        let mut outcome = runner::run(&scenario, &options)?;
 
         // The faults of a test are meant to make programs wait. That is no finding, and must not tell failures apart.
         let programs: Vec<String> = scenario.programs().flat_map(|(client, _)| client.processes()).collect();
@@ -394,6 +411,7 @@ impl Executor {
                 .iter()
                 .map(|finding| mistake_name(&finding.violation.detail))
                 .collect(),
+            is_cut_off: outcome.is_cut_off,
             failure_kind: FailureKind::of(&outcome),
             ..Run::new(setup, episodes, outcome.into())
         })

@@ -33,7 +33,7 @@ pub struct GivenOptions {
     pub skip_at: Vec<Exclusion>,
     pub fail_on_crash: bool,
     pub fail_on_loss: bool,
-    pub within: f64,
+    pub within: Option<f64>,
     pub cpu_limit: f64,
     pub live: bool,
     pub command: Vec<String>,

@@ -32,8 +32,6 @@ use part::{Part, Sink, Source};
 use schemas::Schemas;
 
 const DEFAULT_PARTITIONS: u32 = 3;
-/// In inputs per second.
-const DEFAULT_RATE: f64 = 20.0;
 
 /// The options of a test, checked against each other.
 #[derive(Clone, Debug)]
@@ -53,10 +51,9 @@ pub struct Options {
     /// The topics of `--topic`.
     pub other_topics: Vec<String>,
     pub partitions: u32,
-    /// The inputs per second of the runs without faults.
-    pub rate: f64,
+    /// The inputs per second of all runs, if the user has chosen them.
+    pub rate: Option<f64>,
     /// A value that the user has chosen does not vary with the seed.
-    pub is_rate_given: bool,
     pub are_partitions_given: bool,
     pub warms_up: bool,
 
@@ -67,8 +64,8 @@ pub struct Options {
     pub ignored_fields: Vec<String>,
     pub fails_on_crash: bool,
     pub fails_on_loss: bool,
-    /// The program's time to catch up, in seconds.
-    pub within: f64,
+    /// The program's time to catch up, in seconds, if the user has chosen it.
+    pub within: Option<f64>,
 
     /// The kinds of `--faults`. If there are none, all that apply are injected.
     pub chosen: Vec<FaultKind>,
@@ -145,8 +142,7 @@ impl Options {
             dead_letters: without_repeats(args.dead_letters.iter().cloned()),
             other_topics: args.topic.clone(),
             partitions: args.partitions.unwrap_or(DEFAULT_PARTITIONS),
-            rate: args.rate.unwrap_or(DEFAULT_RATE),
-            is_rate_given: args.rate.is_some(),
+            rate: args.rate,
             are_partitions_given: args.partitions.is_some(),
             warms_up: args.warm_up,
             guarantee: args.guarantee.clone().unwrap_or_else(|| "at_least_once".to_owned()),
@@ -191,11 +187,6 @@ impl Options {
     /// Returns the name of each source in a report.
     pub fn sources(&self) -> impl Iterator<Item = &str> {
         self.from.iter().map(|(Source::Topic(name) | Source::Requests(name))| name.as_str())
-    }
-
-    /// Returns the number of inputs that a steady feed sends in this time.
-    pub fn inputs_in(&self, seconds: f64) -> u32 {
-        (self.rate * seconds).ceil() as u32
     }
 
     pub fn forbids_duplicates(&self) -> bool {

@@ -16,7 +16,6 @@ use super::comparison::{Aspect, DoubtfulInput};
 use super::{INPUT_AFTER_FAULT, Reference, steady_counts};
 use crate::faults::FaultKind;
 use crate::runs::{Executor, Run, Stop};
-use crate::script::document::BACKLOG_COUNT;
 use crate::setup::ReferenceRun;
 use crate::setup::observed::Expected;
 use crate::setup::usual::Usual;
@@ -226,7 +225,7 @@ impl Reference {
             has_backlog: self.setup.options.consumes(),
             is_reordered: true,
             awaits: &[],
-            survey: Some(if inputs.has_backlog { BACKLOG_COUNT } else { SURVEY_EXTRA_INPUTS }),
+            survey: Some(if inputs.has_backlog { self.setup.backlog_count() } else { SURVEY_EXTRA_INPUTS }),
         };
         let mut setup = self.setup.without_faults(Some(reference), Some(inputs.count));
         setup.observed.expected = Expected::Any;
@@ -277,12 +276,14 @@ impl Reference {
             self.count = (needed.count + needed.count / 8).max(2 * self.count);
         }
         self.has_backlog |= needed.has_backlog;
-        let first = self.first_run(executor, Some(self.count))?;
-        self.learn_results(executor, first)
+        self.patiently(executor, |reference| {
+            let first = reference.first_run(executor, Some(reference.count))?;
+            reference.learn_results(executor, first)
+        })
     }
 
     /// Returns the number of inputs that lasts until all faults of a run have begun.
     fn count_for_faults(&self, run: &Run) -> u32 {
-        self.setup.options.inputs_in(run.last_fault_seconds() + INPUT_AFTER_FAULT)
+        self.setup.inputs_in(run.last_fault_seconds() + INPUT_AFTER_FAULT)
     }
 }

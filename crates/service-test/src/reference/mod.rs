@@ -1,6 +1,6 @@
 //! The runs without faults, which show where a program's results are and how many each input has.
 //!
-//! 1. A short run comes first. If each input has one result, that is all.
+//! 1. A short run comes first, and sets the rate and the waits. If each input has one result in time, that is all.
 //! 2. Fan-out, filters and a final state count only if a second run, with the inputs in another order, agrees.
 //! 3. A seed usually has more inputs than the reference. If it fails, the reference is made again with all of its
 //!    inputs. If it passes, its results, their fields and its last routes are compared with the reference afterwards.
@@ -11,7 +11,9 @@
 mod comparison;
 mod confirm;
 mod describe;
+mod pacing;
 mod rules;
+mod speed;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,6 +58,8 @@ pub struct Reference {
     /// The inputs of the last survey that has passed.
     surveyed: InputSet,
     has_survey_failed: bool,
+    /// True once a run with a long wait was made.
+    has_waited_longer: bool,
     /// The aspects in which some run has differed. Later scenarios state them for each input.
     suspected: BTreeSet<Aspect>,
 }
@@ -76,6 +80,7 @@ impl Reference {
             comparison: Comparison::default(),
             surveyed: InputSet::default(),
             has_survey_failed: false,
+            has_waited_longer: false,
             suspected: BTreeSet::new(),
         }
     }
@@ -83,24 +88,30 @@ impl Reference {
     /// Also returns the runs that show the points of the program.
     pub fn establish(setup: &Setup, executor: &Executor, seed: u64) -> Result<(Reference, Vec<Run>), Stop> {
         let mut reference = Reference::new(setup.clone(), seed);
-        let first = reference.first_run(executor, None)?;
-        reference.count = steady_counts(&first).min().unwrap_or(0);
-        if setup.options.same_state {
-            reference.count += setup.options.inputs_in(STATE_EXTRA_INPUT);
-            reference.learn_state(executor)?;
-            reference.is_state_constant = first.outcomes().state == reference.outcomes.state;
-        } else {
-            reference.learn_results(executor, first.clone())?;
-            let is_written = |topic: &&String| reference.inputs_in(topic) > 0;
-            let written: Vec<String> = reference.setup.result_topics().filter(is_written).cloned().collect();
-            if !written.is_empty() {
-                reference.setup.observed.written_topics = written;
-            }
-        }
+        let first = reference.patiently(executor, |reference| reference.learn_expected(executor))?;
         let runs = reference.learn_rhythm(executor, first)?;
         let kinds = reference.setup.chosen_kinds();
         reference.setup.observed.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
         Ok((reference, runs))
+    }
+
+    /// Learns the results or the state that other runs must have, and returns the first run.
+    fn learn_expected(&mut self, executor: &Executor) -> Result<Run, Stop> {
+        let first = self.first_run(executor, None)?;
+        self.count = steady_counts(&first).min().unwrap_or(0);
+        if self.setup.options.same_state {
+            self.count += self.setup.inputs_in(STATE_EXTRA_INPUT);
+            self.learn_state(executor)?;
+            self.is_state_constant = first.outcomes().state == self.outcomes.state;
+        } else {
+            self.learn_results(executor, first.clone())?;
+            let is_written = |topic: &&String| self.inputs_in(topic) > 0;
+            let written: Vec<String> = self.setup.result_topics().filter(is_written).cloned().collect();
+            if !written.is_empty() {
+                self.setup.observed.written_topics = written;
+            }
+        }
+        Ok(first)
     }
 
     pub fn has_runs(&self) -> bool {
@@ -159,17 +170,22 @@ impl Reference {
 
     /// Finds the places of results, and fails if the program does not work.
     fn first_run(&mut self, executor: &Executor, count: Option<u32>) -> Result<Run, Stop> {
-        let mut run = self.observe(executor, count, false)?;
+        let observe = |reference: &mut Reference| match count {
+            None => reference.paced_run(executor),
+            Some(_) => reference.observe(executor, count, false),
+        };
+
+        let mut run = observe(self)?;
         // Only a run shows the name of a share group, and in that run the group has skipped the first inputs.
         let has_new_group = !self.setup.has_share_group() && !run.outcomes().share_groups.is_empty();
         if has_new_group && self.setup.options.consumes() {
             self.setup.observed.share_groups.clone_from(&run.outcomes().share_groups);
-            run = self.observe(executor, count, false)?;
+            run = observe(self)?;
         }
 
         self.add_places(run.outcomes());
         if self.setup.observed.to != run.setup.observed.to && run.result.report.verdict != Verdict::Pass {
-            run = self.observe(executor, count, false)?;
+            run = observe(self)?;
         }
         self.outcomes = run.outcomes().clone();
         if let Some(reason) = describe::only_dead_letters(&run) {
@@ -211,7 +227,7 @@ impl Reference {
         let mut second = None;
         if learns && fates().any(Fate::needs_confirmation) {
             // The further inputs push out results that the first run has left in a buffer.
-            let count = self.count + self.count / 4 + self.setup.options.inputs_in(2.0);
+            let count = self.count + self.count / 4 + self.setup.inputs_in(2.0);
             second = Some(self.observe(executor, Some(count), true)?.passed()?);
         }
         let others = match &second {

@@ -41,7 +41,7 @@ pub fn advice(run: &Run) -> Vec<String> {
     }
     if run.episodes.is_empty() && run.setup.setting.rate.is_some() {
         let text = "It fails at this rate even without faults. To keep that of the first seeds, add --rate";
-        advice.push(format!("{text} {}.", run.setup.options.rate));
+        advice.push(format!("{text} {}.", run.setup.usual_rate()));
     }
     advice.extend(advice_on_speed(run));
     if run.is_minimal && run.setup.setting.spreads_results {

@@ -3,6 +3,7 @@
 pub mod advice;
 pub mod record;
 pub mod saved;
+pub mod shared_state;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -236,7 +236,11 @@ impl Basis {
             assumes_stdout: setup.assumes_stdout(),
             count_varies: reference.is_some_and(Reference::count_varies),
             labels: setup.places().into_iter().map(|place| (place.clone(), setup.label(&place))).collect(),
-            findings: reference.map(Reference::findings).unwrap_or_default(),
+            findings: reference
+                .into_iter()
+                .flat_map(Reference::findings)
+                .chain(setup.describe_pace())
+                .collect(),
             limits: reference.map(Reference::limits).unwrap_or_default(),
             needs_equal_partitions: setup.observed.needs_equal_partitions,
             unsupported_partitions: setup.observed.unsupported_partitions,
@@ -246,6 +250,8 @@ impl Basis {
             json: json!({
                 "from": setup.options.sources().collect::<Vec<_>>(),
                 "to": setup.places(),
+                "rate": setup.options.has_input().then(|| setup.usual_rate()),
+                "within_seconds": setup.within(),
                 "stdout_assumed": setup.assumes_stdout(),
                 "reference": reference.map(Reference::to_json),
             }),

@@ -6,7 +6,7 @@ use world::rng::derive;
 
 use super::dependency_faults::LONG_OUTAGE_SECONDS;
 use super::share;
-use super::writer::{FaultWriter, START_WAIT};
+use super::writer::FaultWriter;
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::json::{one_or_list, seconds};
@@ -14,11 +14,11 @@ use crate::options::names::{BACKLOG, BROKERS, SHOP, STDOUT, UPSTREAM, numbered};
 use crate::options::part::{Draft, Feed, Part, Sink, Source};
 use crate::setup::model::Model;
 use crate::setup::observed::Expected;
+use crate::setup::pace::{DEFAULT_WITHIN, FEW_INPUTS};
 use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::{ReferenceRun, Setup};
 
 const UPSTREAM_TOPIC: &str = "highwater-upstream";
-pub const BACKLOG_COUNT: u32 = 600;
 /// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
 const REFERENCE_SECONDS: f64 = 8.0;
 /// The error of the clients' clocks in a survey: 25 h, 7 min and 11 s, which changes every part of a date and a time.
@@ -26,8 +26,9 @@ const REFERENCE_SECONDS: f64 = 8.0;
 const SURVEY_CLOCK: &str = "-90431s";
 /// A long run gets the processor time of `--cpu-limit` for each this many episodes.
 const EPISODES_PER_CPU_LIMIT: usize = 3;
-/// Enough inputs to reach every key.
-const FEW_INPUTS: f64 = 12.0;
+/// The input after the last fault lasts at least this many seconds, and has at least this many messages.
+const LAST_SECONDS: f64 = 3.0;
+const LAST_INPUTS: f64 = 6.0;
 
 impl Setup {
     /// Returns the scenario with these episodes.
@@ -58,7 +59,9 @@ impl Setup {
             None => {}
         }
         // The program must also cope with the input after the last fault. One without input needs time to finish.
-        steps.push(json!({ "wait": if self.options.has_input() { "3s" } else { "15s" } }));
+        let last_inputs = if self.reference.is_some() { 0.0 } else { LAST_INPUTS };
+        let last_wait = seconds(LAST_SECONDS.max(last_inputs / self.input_rate()).ceil());
+        steps.push(json!({ "wait": if self.options.has_input() { last_wait.as_str() } else { "15s" } }));
         let partitions = self.setting.partitions.unwrap_or(self.options.partitions);
         let assignment = |topic: &str| -> Vec<[u32; 3]> {
             let replicas = |partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3);
@@ -87,8 +90,8 @@ impl Setup {
         if self.options.fails_on_crash && episodes.iter().all(Episode::is_retriable) {
             document["clients"][&self.options.name]["program"]["crashes"] = "fail".into();
         }
-        if self.options.rate < 1.0 {
-            // A program that needs such a rate takes hours for a backlog.
+        if self.usual_rate() < 1.0 || self.within() > DEFAULT_WITHIN {
+            // Such a program can take hours for a backlog, or for several faults.
             document["limit"] = "12h".into();
         }
         if self.has_share_group() {
@@ -107,7 +110,7 @@ impl Setup {
     /// long as an outage has lasted.
     pub fn time_to_catch_up(&self, episodes: &[Episode]) -> f64 {
         let has_long_outage = episodes.iter().any(|episode| episode.has(FaultKind::LongOutage));
-        self.options.within + if has_long_outage { LONG_OUTAGE_SECONDS } else { 0.0 }
+        self.within() + if has_long_outage { LONG_OUTAGE_SECONDS } else { 0.0 }
     }
 
     /// Returns the steps before the first fault.
@@ -142,7 +145,7 @@ impl Setup {
         if run.is_reordered && self.options.consumes() {
             // Only the producers are delayed, so the program meets no fault.
             let names: Vec<&String> = feeds.iter().map(|feed| &feed.name).collect();
-            let delay = json!({ "delay": seconds((FEW_INPUTS / self.options.rate).min(4.0)) });
+            let delay = json!({ "delay": seconds((FEW_INPUTS / self.usual_rate()).min(4.0)) });
             writer.intercept(
                 "late-input",
                 json!({ "api": "Produce", "from": names, "to": BROKERS[0], "times": "always", "do": delay }),
@@ -151,12 +154,14 @@ impl Setup {
         }
         if self.options.consumes() {
             let reads = json!({ "client": self.options.name, "received": { "at_least": 1 } });
-            writer.steps.push(json!({ "expect": reads, "within": seconds(START_WAIT), "optional": true }));
+            writer
+                .steps
+                .push(json!({ "expect": reads, "within": seconds(self.start_wait()), "optional": true }));
         } else {
             writer.await_reading();
         }
         if self.observed.count.is_none() {
-            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.options.rate)));
+            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.usual_rate())));
         }
         if !run.awaits.is_empty() {
             let apis = run.awaits.iter().map(|api| api.name()).collect();
@@ -171,7 +176,7 @@ impl Setup {
     /// Returns a step that waits until a feed with a count has sent everything.
     fn await_input(&self, feed: &Feed) -> Option<Value> {
         let count = feed.count?;
-        let duration = f64::from(count) / self.options.rate;
+        let duration = f64::from(count) / self.usual_rate();
         Some(match feed.source {
             Source::Topic(_) => {
                 let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
@@ -208,7 +213,7 @@ impl Setup {
                 index: steady.index + 1,
                 rate: if self.reference.is_some() { steady.rate.clone() } else { "3000/s".to_owned() },
                 count: (self.reference.and_then(|run| run.survey))
-                    .or(Some(BACKLOG_COUNT + if is_reordered { BACKLOG_COUNT / 4 } else { 0 })),
+                    .or(Some(self.backlog_count() + if is_reordered { self.backlog_count() / 4 } else { 0 })),
                 starts_later: true,
                 ..steady.clone()
             });

@@ -53,7 +53,7 @@ impl<'a> FaultWriter<'a> {
         }
         let apis = self.with_counterparts(json!("Fetch"));
         self.intercept(READING, json!({ "api": apis, "do": { "delay": "1ms" } }));
-        self.await_hit(READING, START_WAIT);
+        self.await_hit(READING, self.setup.start_wait());
         self.wait_between(500, 3000);
     }
 
@@ -131,7 +131,7 @@ impl<'a> FaultWriter<'a> {
 
     /// Returns the longest wait for the next call of these APIs.
     pub fn patience(&self, apis: &[Api], at_least: f64) -> f64 {
-        self.setup.observed.rhythm.wait(apis, self.setup.options.rate / self.setup.input_rate()).max(at_least)
+        self.setup.observed.rhythm.wait(apis, self.setup.usual_rate() / self.setup.input_rate()).max(at_least)
     }
 
     pub fn intercept(&mut self, name: &str, mut intercept: Value) {

@@ -3,6 +3,7 @@
 mod kinds;
 pub mod model;
 pub mod observed;
+pub mod pace;
 pub mod rhythm;
 pub mod setting;
 pub mod usual;
@@ -101,11 +102,6 @@ impl Setup {
         Setup { setting: setting.within(self), ..self.clone() }
     }
 
-    /// Returns the inputs per second in the current setting.
-    pub fn input_rate(&self) -> f64 {
-        self.setting.rate.unwrap_or(self.options.rate)
-    }
-
     pub fn result_topics(&self) -> impl Iterator<Item = &String> {
         observed::topics_of(&self.observed.to)
     }
@@ -147,8 +143,7 @@ pub(super) mod tests {
     /// Checks options that are written as on the command line.
     pub fn setup(options: &str) -> Result<Setup, OptionsError> {
         let command = vec!["./billing".to_owned()];
-        let mut given =
-            GivenOptions { command, instances: 1, within: 60.0, cpu_limit: 120.0, ..GivenOptions::default() };
+        let mut given = GivenOptions { command, instances: 1, cpu_limit: 120.0, ..GivenOptions::default() };
         let mut words = options.split_whitespace().map(str::to_owned);
         while let Some(flag) = words.next() {
             let mut value = || words.next().unwrap();

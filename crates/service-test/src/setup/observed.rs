@@ -6,6 +6,7 @@ use std::sync::Arc;
 use reports::FinalState;
 
 use super::model::Model;
+use super::pace::Pace;
 use super::rhythm::Rhythm;
 use super::usual::Usual;
 use crate::faults::FaultKind;
@@ -39,6 +40,7 @@ pub struct Observed {
     /// The number of inputs of each steady feed. Without one, they send until the end of the steps.
     pub count: Option<u32>,
     pub rhythm: Rhythm,
+    pub pace: Pace,
     /// The share groups of the program, which a scenario must configure before the program starts.
     pub share_groups: BTreeSet<String>,
     /// A number of partitions with which the program has failed without faults.
@@ -73,6 +75,7 @@ impl Observed {
             count: None,
             share_groups: BTreeSet::new(),
             rhythm: Rhythm::default(),
+            pace: Pace::default(),
             unsupported_partitions: None,
             needs_equal_partitions: false,
         }

@@ -8,6 +8,7 @@ use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::options::part::{Draft, Part, Source};
 use crate::setup::Setup;
+use crate::setup::pace::DEFAULT_RATE;
 
 const MAX_PARTITIONS: u32 = 12;
 /// The latencies of brokers in the same region, and in another.
@@ -71,7 +72,7 @@ impl Setting {
         // A user who rules out a backlog does not want one from a higher rate.
         let may_fall_behind = !setup.options.skipped.contains(&FaultKind::Backlog);
         Setting {
-            rate: rate.filter(|rate| setup.is_rate_free() && (may_fall_behind || *rate < setup.options.rate)),
+            rate: rate.filter(|rate| setup.is_rate_free() && (may_fall_behind || *rate < setup.usual_rate())),
             partitions: partitions.filter(|_| !setup.options.same_state),
             spreads_results: spreads_results
                 && !setup.options.same_state
@@ -109,7 +110,11 @@ impl Setting {
         let partitions = self.partitions.filter(|_| setup.varies_partitions());
         let spreads_results =
             self.spreads_results && setup.varies_partitions() && !setup.observed.needs_equal_partitions;
-        Setting { partitions, spreads_results, ..self }
+
+        // A rate that the reference has lowered is the highest of all runs, also of those that repeat a saved failure.
+        let measured = setup.observed.pace.rate;
+        let rate = self.rate.filter(|rate| measured == DEFAULT_RATE || *rate < measured);
+        Setting { rate, partitions, spreads_results, ..self }
     }
 
     /// The functions that each restore the default of one part.
@@ -142,7 +147,7 @@ impl Setting {
 
 impl Setup {
     fn is_rate_free(&self) -> bool {
-        self.options.has_input() && !self.options.is_rate_given && !self.options.same_state
+        self.options.has_input() && self.options.rate.is_none() && !self.options.same_state
     }
 
     fn varies_partitions(&self) -> bool {
@@ -193,6 +198,20 @@ pub fn pick<T: Clone>(rng: &mut SimRng, choices: &[T]) -> T {
 mod tests {
     use super::*;
     use crate::setup::tests::setup;
+
+    #[test]
+    fn no_setting_is_faster_than_a_slow_program() {
+        let mut setup = setup("--from a --to b").unwrap();
+        let rates = |setup: &Setup| {
+            [None, Some(2.0), Some(60.0)]
+                .map(|rate| setup.with_setting(Setting { rate, ..Setting::default() }).input_rate())
+        };
+        assert_eq!(rates(&setup), [20.0, 2.0, 60.0]);
+        setup.observed.pace.rate = 5.0;
+        assert_eq!(rates(&setup), [5.0, 2.0, 5.0]);
+        setup.observed.pace.rate = 0.2;
+        assert_eq!(rates(&setup), [0.2, 0.2, 0.2]);
+    }
 
     #[test]
     fn results_get_more_partitions_unless_the_program_needs_equal_ones() {

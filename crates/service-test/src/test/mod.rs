@@ -20,7 +20,7 @@ use crate::findings;
 use crate::findings::entry::{self, Entry};
 use crate::options::given::GivenOptions;
 use crate::results::record::RunRecord;
-use crate::results::{MAX_NAMED_KINDS, Results};
+use crate::results::{MAX_NAMED_KINDS, Results, shared_state};
 use crate::runs::{Executor, Run};
 use crate::saved_failure::folder::{self, KeptFailure};
 use crate::setup::Setup;
@@ -195,7 +195,10 @@ impl Test {
 
     /// Runs the test to its end, and returns the reason for that.
     pub fn run(&mut self, listener: &mut dyn Listener) -> Result<StopReason, String> {
-        Session::run(self, listener)
+        let ended = Session::run(self, listener);
+        let note = shared_state::note(self.executor.host());
+        self.results.notes.extend(note.clone());
+        ended.map_err(|error| error + &note.map_or(String::new(), |note| format!("\n  = note: {note}")))
     }
 
     /// Adds a run that was made here or by a shard.

@@ -75,6 +75,7 @@ impl<'a> Session<'a> {
             Ok(()) => StopReason::Done,
             Err(Stop::Failed(run)) => {
                 session.reference.setup.observed.to.clone_from(&run.setup.observed.to);
+                session.reference.setup.observed.pace = run.setup.observed.pace;
                 let saved = SavedRun::new(&run, &session.test.executor);
                 session.record(&run, Some(saved), None)?;
                 StopReason::Stopped

@@ -64,7 +64,7 @@ pub struct TestArgs {
     pub command: Vec<String>,
     #[command(flatten)]
     pub input: InputArgs,
-    /// Inputs per second for each source, from 0.1 to 10000 [default: 20, and varied by later seeds]
+    /// Inputs per second for each source, from 0.1 to 10000 [default: 20, or less for a slow program; varied by later seeds]
     #[arg(long, value_name = "N", requires = "source", value_parser = parse_rate, help_heading = "Input")]
     pub rate: Option<f64>,
     /// Start the input only when the program reads, and the faults only when it has committed
@@ -106,9 +106,9 @@ pub struct TestArgs {
     /// Topics with dlt, dlq or dead-letter in their name need no option.
     #[arg(long, value_name = "TOPIC", requires = "source", help_heading = "Checks")]
     pub dead_letters: Vec<String>,
-    /// The program's time to catch up after the last fault, in virtual time
-    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s", help_heading = "Checks")]
-    pub within: f64,
+    /// The program's time to catch up after the last fault, in virtual time [default: 60s, or more if its results come late]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Checks")]
+    pub within: Option<f64>,
     /// Fail if the program crashes in a run whose faults are all retriable
     #[arg(long, help_heading = "Checks")]
     pub fail_on_crash: bool,

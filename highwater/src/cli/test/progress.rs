@@ -1,6 +1,7 @@
 //! The output of `highwater test` while it runs: its progress, its lines of JSON, and its failures' files.
 
 use std::path::Path;
+use std::time::Duration;
 
 use indicatif::ProgressBar;
 use search::sweep::plan::Plan;
@@ -14,12 +15,16 @@ use crate::cli::ticker::Ticker;
 use crate::cli::write::{self, Readers};
 use service_test::results::record::RunRecord;
 use service_test::results::saved::SavedRun;
+use service_test::results::shared_state;
 use service_test::test::{Listener, Test};
+
+/// A test that is shorter than this names shared state only beside its verdict.
+const STATE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub struct Progress<'a> {
     args: &'a TestArgs,
     bar: ProgressBar,
-    ticker: Option<Ticker>,
+    tickers: Vec<Ticker>,
     /// Opened with the first result, so that a program that cannot start leaves no incomplete JSON.
     lines: Option<RunWriter>,
     /// The seeds whose scenarios could not be written, and the reasons.
@@ -37,12 +42,13 @@ impl<'a> Progress<'a> {
         bar.tick();
 
         let is_printed = bar.is_hidden() && !args.reports.verbosity.quiet && args.merge.is_empty();
-        let ticker = is_printed.then(|| print_progress(bar.clone(), test));
-        Progress { args, bar, ticker, lines: None, unwritten: Vec::new() }
+        let mut tickers = Vec::from_iter(is_printed.then(|| print_progress(bar.clone(), test)));
+        tickers.extend((!args.reports.verbosity.quiet).then(|| warn_of_shared_state(bar.clone(), test)));
+        Progress { args, bar, tickers, lines: None, unwritten: Vec::new() }
     }
 
     pub fn finish(&mut self) {
-        self.ticker = None;
+        self.tickers.clear();
         self.bar.finish_and_clear();
     }
 
@@ -108,6 +114,18 @@ fn print_progress(bar: ProgressBar, test: &Test) -> Ticker {
         0 => "still running without faults".to_owned(),
         _ if is_open_ended => format!("{done} {unit} done"),
         _ => format!("{done} of {total} {unit} done"),
+    })
+}
+
+/// Warns while the test runs, since shared state may be the reason why it does not end.
+fn warn_of_shared_state(bar: ProgressBar, test: &Test) -> Ticker {
+    let host = test.executor.host().clone();
+    let mut has_warned = false;
+    Ticker::every(STATE_CHECK_INTERVAL, move || {
+        if !has_warned && let Some(note) = shared_state::note(&host) {
+            has_warned = true;
+            bar.suspend(|| out::eprintln(&format!("warning: {note}")));
+        }
     })
 }
 
