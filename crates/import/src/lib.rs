@@ -97,6 +97,8 @@ pub struct Options<'a> {
 pub struct Imported {
     /// The text of the scenario, with the remarks.
     pub scenario: String,
+    /// That text after parsing.
+    pub file: scenario::ScenarioFile,
     /// Items that were dropped, or that behave differently than a user might expect.
     pub remarks: Vec<Remark>,
     /// Node of each imported server, in file order.

@@ -1,5 +1,7 @@
 //! Finds the lines of the imported files that an audit's remedies would change.
 
+use std::collections::BTreeMap;
+
 use scenario::origin::{Item, Origin};
 
 use crate::Location;
@@ -9,14 +11,16 @@ use crate::model::{Inventory, Server, Setting, Spelling, Topic, ZOOKEEPER_COUNT}
 #[derive(Clone, Debug, Default)]
 pub struct Origins {
     servers: Vec<Server>,
-    topics: Vec<Topic>,
+    topics: BTreeMap<String, Topic>,
     keys: Vec<(Item, Setting)>,
 }
 
 impl Origins {
     pub(crate) fn new(inventory: &Inventory) -> Origins {
         let Inventory { servers, topics, keys, .. } = inventory;
-        Origins { servers: servers.clone(), topics: topics.clone(), keys: keys.clone() }
+        // The first definition of a name counts.
+        let topics = topics.iter().rev().map(|topic| (topic.name.clone(), topic.clone())).collect();
+        Origins { servers: servers.clone(), topics, keys: keys.clone() }
     }
 
     /// Returns the places of an item without duplicates, those where it is written first.
@@ -32,7 +36,7 @@ impl Origins {
     fn places(&self, item: &Item) -> Vec<Origin> {
         let keys: Vec<Origin> =
             self.keys.iter().filter(|(known, _)| known == item).map(|(_, key)| written(key)).collect();
-        let topic = |name: &str| self.topics.iter().find(|topic| topic.name == name);
+        let topic = |name: &str| self.topics.get(name);
         let at_first_server =
             |key: &str| self.servers.iter().take(1).map(|it| absent(key, &it.location)).collect();
         match item {

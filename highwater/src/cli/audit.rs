@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use clap::Args;
 use reports::Verdict;
@@ -10,7 +10,7 @@ use scenario::origin::{Item, ScenarioOrigins};
 use scenario::text::{quote_argument, quote_path};
 use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
-use search::audit::{Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results};
+use search::audit::{Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results, Sample};
 use search::sweep::pool::{self, StopReason};
 use search::sweep::seeds::SeedSet;
 use sim::runner::{self, Outcome, RunOptions};
@@ -94,11 +94,13 @@ fn parse_max_outage(text: &str) -> Result<Duration, String> {
 pub fn audit(args: &AuditArgs) -> u8 {
     let result = prepare(args).and_then(|(audit, input)| {
         let args = &AuditArgs { seeds: args.seeds.or_seed(input.scenario.seed()), ..args.clone() };
+        let sample =
+            Sample::checked(Arc::new(audit), args.seed_set().first()).map_err(|error| error.to_string())?;
         if let Some(name) = &args.replay {
-            return replay(args, &audit, find_fault(&audit, name)?);
+            return replay(args, &sample, find_fault(&sample.audit, name)?);
         }
         let own = ScenarioOrigins::new(&input.scenario.file);
-        run(args, audit, &input.path, &|item: &Item| {
+        run(args, sample, &input.path, &|item: &Item| {
             input.origins.as_ref().map_or_else(|| own.of(item), |origins| origins.of(item))
         })
     });
@@ -169,6 +171,9 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
 fn overrides(edits: &Edits, input: &Input, variant: Option<&str>) -> Result<Vec<String>, String> {
     let mut recorded = input.overrides(&[]);
     recorded.retain(|change| Audit::client_setting(change).is_none());
+    if edits.mutants.is_empty() {
+        return Ok([recorded, edits.overrides.clone()].concat());
+    }
 
     let (_, with_mutants) =
         source::apply(&input.file, variant, &recorded, &edits.mutants).map_err(|error| error.message)?;
@@ -194,7 +199,7 @@ fn skipped_probes(args: &AuditArgs) -> Vec<Probe> {
 fn read(args: &AuditArgs) -> Result<AuditInput, String> {
     let cluster = args.cluster.as_deref();
     let parse = |path: PathBuf, imported: ::import::Imported, cluster_prefix: String| {
-        let file = scenario::parse(&path, imported.scenario).map_err(|error| error.to_string())?;
+        let file = imported.file.loaded_from(&path);
         let scenario = Input::of_scenario(&path, file).map_err(|error| error.message)?;
         Ok(AuditInput { scenario, path, origins: Some(imported.origins), cluster_prefix })
     };
@@ -250,8 +255,8 @@ fn command(args: &AuditArgs, audit: &Audit) -> String {
 }
 
 /// Shows one run, and what the audit makes of it.
-fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> {
-    let mut file = audit.file(fault).map_err(|error| error.to_string())?;
+fn replay(args: &AuditArgs, sample: &Sample, fault: &Fault) -> Result<u8, String> {
+    let mut file = sample.file(fault).map_err(|error| error.to_string())?;
     if args.print {
         out::plain(&file.text);
         return Ok(0);
@@ -259,39 +264,45 @@ fn replay(args: &AuditArgs, audit: &Audit, fault: &Fault) -> Result<u8, String> 
     file.observed_nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
     forecast(args, &file, 1)?.admit_serial()?;
 
-    let seed = args.seed_set().first();
+    let seed = sample.seed;
     let reproduce = format!(
         "{} --seeds {seed}..{seed} --replay {}{}",
-        command(args, audit),
+        command(args, &sample.audit),
         quote_argument(&fault.name()),
         args.kafka.arguments()
     );
     let (_, measured, outcome) =
-        explained_run(audit, fault, &file, &RunOptions { reproduce, ..RunOptions::of_seed(seed) })?;
+        explained_run(sample, fault, &file, &RunOptions { reproduce, ..RunOptions::of_seed(seed) })?;
     out::styled(&reports::terminal::render_at(
         args.reports.verbosity.level(),
         &outcome.report,
         None,
         out::width(),
     ));
-    let failing = measured.impacts.iter().filter(|(_, impact)| impact.fails());
-    let lines: Vec<String> =
-        failing.map(|(subject, impact)| format!("Audit: {}\n", headline(subject, impact, fault))).collect();
+
+    let mut lines = Vec::new();
+    for (subject, impact) in measured.impacts.iter().filter(|(_, impact)| impact.fails()) {
+        lines.push(format!("Audit: {}\n", headline(subject, impact, fault)));
+        for equal in measured.represented.get(subject).into_iter().flatten() {
+            let text = headline(&equal.subject, impact, &sample.audit.faults[equal.fault]);
+            lines.push(format!("Audit: {text} (simulated as {subject})\n"));
+        }
+    }
     out::plain(&lines.concat());
     let verdict = outcome.report.verdict;
     Ok(if verdict == Verdict::Pass && !lines.is_empty() { Verdict::Expectation } else { verdict }.exit_code())
 }
 
 fn explained_run(
-    audit: &Audit,
+    sample: &Sample,
     fault: &Fault,
     file: &ScenarioFile,
     options: &RunOptions,
 ) -> Result<(Scenario, Measurement, Outcome), String> {
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
     apache::check(&scenario, file).map_err(|error| error.to_string())?;
-    let (measured, outcome) = search::audit::measure(audit, fault, &scenario, options)
-        .map_err(|error| format!("error: {error}"))?;
+    let (measured, outcome) =
+        sample.measure(fault, &scenario, options).map_err(|error| format!("error: {error}"))?;
     let crash = || {
         format!(
             "error: {}",
@@ -307,18 +318,21 @@ fn explained_run(
     Ok((scenario, measured, outcome))
 }
 
-fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
-    let planned = run_count(args, audit.faults.len());
-    let first = audit.file(&audit.faults[0]).map_err(|error| error.to_string())?;
+fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
+    let audit = sample.audit.clone();
+    let simulated_topics = sample.topic_count();
+    let planned = run_count(args, sample.faults().len());
+    let first = sample.file(&audit.faults[0]).map_err(|error| error.to_string())?;
     let jobs = forecast(args, &first, planned)?.admit(args.seeds.threads(), args.seeds.budget)?;
 
-    let (audit, elapsed) = (Arc::new(audit), runner::stopwatch());
-    let (results, ended) = run_faults(args, &audit, "runs", jobs, args.seeds.budget)?;
+    let elapsed = runner::stopwatch();
+    let (results, ended) = run_faults(args, sample, "runs", jobs, args.seeds.budget)?;
     let mut diagnosis = Diagnosis::new(&audit, results, origins);
     let time_left = args.seeds.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
-        && let (repaired, StopReason::Done) = run_faults(args, &trial, "runs with remedies", jobs, time_left)?
+        && let sample = Sample::new(trial.clone(), args.seed_set().first())
+        && let (repaired, StopReason::Done) = run_faults(args, sample, "runs with remedies", jobs, time_left)?
     {
         diagnosis.add_trial(&trial, repaired);
     }
@@ -327,6 +341,7 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
         diagnosis: &diagnosis,
         command: command(args, &audit),
         planned,
+        simulated_topics,
         skipped: &args.skip,
     };
     match args.reports.json {
@@ -334,7 +349,8 @@ fn run(args: &AuditArgs, audit: Audit, path: &Path, origins: Origins<'_>) -> Res
         false => out::plain(&summary.terminal(args.reports.verbosity.level())),
     }
     if let Some(dir) = &args.html {
-        let pages = if ended == StopReason::Interrupted { Pages::new() } else { write_pages(dir, &summary)? };
+        let pages =
+            if ended == StopReason::Interrupted { Pages::new() } else { write_pages(dir, &audit, &summary)? };
         let index = overview(&summary, ended, &pages).save(dir)?;
         if !args.reports.verbosity.quiet {
             pages.values().for_each(|path| out::eprintln(&format!("page: {}", path.display())));
@@ -364,25 +380,35 @@ fn run_count(args: &AuditArgs, faults: usize) -> u64 {
 /// Runs all faults of an audit, each with every seed. `unit` is what its progress calls the runs.
 fn run_faults(
     args: &AuditArgs,
-    audit: &Arc<Audit>,
+    first_sample: Sample,
     unit: &'static str,
     jobs: usize,
     budget: Option<f64>,
 ) -> Result<(Results, StopReason), String> {
-    let faults = audit.faults.len() as u64;
+    let faults = first_sample.faults();
+    let count = run_count(args, faults.len());
     let seeds = args.seed_set();
-    let shared = audit.clone();
+
+    // The runs of a seed follow each other, and share its sample.
+    let latest = Mutex::new(Arc::new(first_sample));
+    let sample_of = move |seed: u64| {
+        let mut sample = latest.lock().expect("choosing a sample does not panic");
+        if sample.seed != seed {
+            *sample = Arc::new(Sample::new(sample.audit.clone(), seed));
+        }
+        Arc::clone(&sample)
+    };
     let run_one = move |number: u64| {
-        let index = (number % faults) as usize;
-        let seed = seeds.at(number / faults);
-        let fault = &shared.faults[index];
+        let index = faults[(number % faults.len() as u64) as usize];
+        let seed = seeds.at(number / faults.len() as u64);
+        let sample = sample_of(seed);
+        let fault = &sample.audit.faults[index];
         let scenario =
-            shared.file(fault).and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
-        let measured = search::audit::measure(&shared, fault, &scenario, &RunOptions::of_seed(seed));
+            sample.file(fault).and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
+        let measured = sample.measure(fault, &scenario, &RunOptions::of_seed(seed));
         measured.map(|(run, _)| (index, seed, run)).map_err(|error| format!("error: {error}"))
     };
 
-    let count = run_count(args, audit.faults.len());
     let bar = progress_bar(args.reports.json || args.reports.verbosity.quiet, count);
     let style = indicatif::ProgressStyle::with_template("{wide_bar} {pos} of {len} {msg} in {elapsed}");
     bar.set_style(style.expect("the progress template is valid"));
@@ -404,14 +430,17 @@ fn run_faults(
 }
 
 /// Writes the pages of the worst findings.
-fn write_pages(dir: &Path, summary: &Summary<'_>) -> Result<Pages, String> {
+fn write_pages(dir: &Path, audit: &Arc<Audit>, summary: &Summary<'_>) -> Result<Pages, String> {
     let (mut written, findings) = (Pages::new(), &summary.diagnosis.findings);
     for (index, run) in findings.iter().map(|finding| finding.worst()).enumerate().take(MAX_PAGES) {
         let (fault, seed) = (&summary.audit.faults[run.fault], run.seed);
-        let file = summary.audit.file(fault).map_err(|error| error.to_string())?;
+        let sample = Sample::new(audit.clone(), seed);
+        let file = sample.file(fault).map_err(|error| error.to_string())?;
         let options = RunOptions { film: true, reproduce: summary.replay(run), ..RunOptions::of_seed(seed) };
-        let (scenario, _, mut outcome) = explained_run(summary.audit, fault, &file, &options)?;
-        run.subject.focus(&mut outcome);
+        let (scenario, _, mut outcome) = explained_run(&sample, fault, &file, &options)?;
+        // An unclean election always runs with its own topic.
+        let shown = if matches!(fault, Fault::UncleanElection(_)) { &run.subject } else { run.simulated() };
+        shown.focus(&mut outcome);
         // A page opens on one subject, so a run that shows several causes gets a page for each.
         let earlier = findings[..index]
             .iter()

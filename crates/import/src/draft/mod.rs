@@ -65,6 +65,7 @@ impl Draft {
                         project,
                         origins,
                         caveats: caveats(&file),
+                        file,
                     });
                 }
                 Err(LoadError::Invalid { diagnostic, .. }) => {

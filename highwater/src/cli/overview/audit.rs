@@ -64,19 +64,20 @@ fn grid(summary: &Summary<'_>) -> Grid {
             .extend(is_counted.then(|| (&run.subject, run.impact.effect())));
     }
     let effects: BTreeSet<Effect> = by_fault.values().flatten().map(|(_, effect)| *effect).collect();
+    let harmed: Vec<BTreeSet<&Subject>> =
+        diagnosis.findings.iter().map(|it| it.subjects().collect()).collect();
     let rows = by_fault.iter().map(|(fault, subjects)| {
         let cell = |effect: &Effect| {
-            let is_counted =
-                |subject: &Subject| *effect != Effect::Unharmed && subjects.contains(&(subject, *effect));
-            let explains =
-                |finding: &Finding| finding.faults.contains(fault) && finding.subjects().any(is_counted);
+            let counted = || subjects.iter().filter(|(_, own)| own == effect);
+            let explains = |(finding, harmed): (&Finding, &BTreeSet<&Subject>)| {
+                *effect != Effect::Unharmed
+                    && finding.faults.contains(fault)
+                    && counted().any(|(subject, _)| harmed.contains(subject))
+            };
+            let finding = diagnosis.findings.iter().zip(&harmed).position(explains);
             Cell {
-                count: subjects.iter().filter(|(_, own)| own == effect).count() as u64,
-                group: diagnosis
-                    .findings
-                    .iter()
-                    .position(explains)
-                    .map(|index| diagnosis.defects.len() + index),
+                count: counted().count() as u64,
+                group: finding.map(|index| diagnosis.defects.len() + index),
             }
         };
         (summary.audit.faults[*fault].description(), effects.iter().map(cell).collect())

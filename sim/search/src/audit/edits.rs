@@ -1,5 +1,6 @@
 //! The lines of the user's files that a remedy changes.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use scenario::origin::{Item, Origin};
@@ -8,7 +9,7 @@ use scenario::origin::{Item, Origin};
 pub type Origins<'a> = &'a dyn Fn(&Item) -> Vec<Origin>;
 
 /// The value that an item should get.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NewValue {
     Text(String),
     /// A number of nodes. One pool of several gets all that are missing.
@@ -34,22 +35,30 @@ pub struct Edit {
 /// Returns the edits for new values, without those that would change nothing.
 pub fn resolve(values: &[(Item, NewValue)], origins: Origins<'_>) -> Vec<Edit> {
     let mut all: Vec<Edit> = Vec::new();
+    let mut indexes = BTreeMap::new();
     for (item, value) in values {
         let limit = if matches!(value, NewValue::Count { .. }) { 1 } else { usize::MAX };
         for origin in origins(item).into_iter().take(limit) {
             let (new, Origin { file, line, key, value: old }) = (value.at(&origin), origin);
             // The zones are changed together, whatever each is now.
             let old = if *item == Item::Zones { Some("unevenly filled zones".to_owned()) } else { old };
-            let lines = Vec::from_iter((line > 0).then_some(line));
-            match all.iter_mut().find(|it| (&it.file, &it.key, &it.old, &it.new) == (&file, &key, &old, &new))
-            {
-                _ if old.as_ref() == Some(&new) => {}
-                Some(edit) => edit.lines.extend(lines.into_iter().find(|line| !edit.lines.contains(line))),
-                None => all.push(Edit { file, lines, key, old, new }),
+            if old.as_ref() == Some(&new) {
+                continue;
             }
+
+            let index =
+                *indexes.entry((file.clone(), key.clone(), old.clone(), new.clone())).or_insert(all.len());
+            if index == all.len() {
+                all.push(Edit { file, lines: Vec::new(), key, old, new });
+            }
+            all[index].lines.extend((line > 0).then_some(line));
         }
     }
-    all.iter_mut().for_each(|edit| edit.lines.sort_unstable());
+
+    for edit in &mut all {
+        edit.lines.sort_unstable();
+        edit.lines.dedup();
+    }
     all
 }
 

@@ -3,10 +3,9 @@
 use scenario::{Duration, Scenario};
 use serde_json::{Value, json};
 
-use crate::audit::settings;
+use crate::audit::settings::TopicDefaults;
 use crate::plans::FaultKind;
 use crate::plans::fault::{self, Zone, wait_for};
-use crate::remedy::replicas;
 
 /// How long a node is away when it is restarted, with its disk or with a new one.
 const RESTART_TIME: &str = "5s";
@@ -57,15 +56,12 @@ impl Fault {
         let ephemeral: Vec<String> =
             nodes.iter().filter(|node| node.is_ephemeral).map(|node| node.name.clone()).collect();
         all.extend((!ephemeral.is_empty()).then_some(Fault::PodsAreReplaced(ephemeral)));
-        let pairs = scenario
-            .topics
-            .iter()
-            .map(|topic| &topic.name)
-            .filter(|name| replicas(scenario, name) == Some(2));
-        let unclean = pairs.filter(|name| {
-            scenario.cluster.release.elects_uncleanly && settings::allows_unclean(scenario, name)
-        });
-        all.extend(unclean.map(|name| Fault::UncleanElection(name.clone())));
+
+        let defaults = TopicDefaults::new(scenario);
+        let pairs = scenario.topics.iter().filter(|topic| topic.replication_factor == 2);
+        let unclean =
+            pairs.filter(|topic| scenario.cluster.release.elects_uncleanly && defaults.allows_unclean(topic));
+        all.extend(unclean.map(|topic| Fault::UncleanElection(topic.name.clone())));
         all
     }
 
@@ -203,7 +199,7 @@ fn start(nodes: &[String], scenario: &Scenario, catch_up: &str) -> Vec<Value> {
         nodes.iter().map(|node| wait_for(json!({ "node": node, "state": "running" }), RECOVERY_TIME)),
     );
     for topic in &scenario.topics {
-        let replicas = replicas(scenario, &topic.name).expect("the topic is declared");
+        let replicas = topic.replication_factor;
         // A single replica has nothing to catch up with.
         if replicas > 1 {
             steps.push(wait_for(

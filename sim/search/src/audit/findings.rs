@@ -1,19 +1,20 @@
 //! One finding for each cause, with its remedy and the result of trying that.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
 use reports::{Cause, Verdict};
 use scenario::Caveat;
 use scenario::origin::Item;
 
+use crate::audit::changes::{Changed, topic_of};
 use crate::audit::edits::{self, Edit, Origins};
 use crate::audit::faults::Fault;
 use crate::audit::plan::Audit;
 use crate::audit::results::{Impact, Results, Run, Subject, worst};
 use crate::audit::settings::DEFAULT_REPLICAS;
 use crate::audit::weakness::{Examiner, Repair, Weakness};
-use crate::remedy::{Applied, Change, Scope, join_risks, risks};
+use crate::remedy::{Applied, Change, join_risks};
 
 /// The failures that have one cause.
 #[derive(Clone, Debug)]
@@ -93,26 +94,32 @@ impl Diagnosis {
             Diagnosis { defects: defects(audit, origins), findings: Vec::new(), results, repaired: None };
         let failing = diagnosis.results.worst_runs().into_iter().filter(|run| run.impact.fails());
         let subjects: Vec<Subject> = failing.map(|run| run.subject.clone()).collect();
+
+        let examiner = Examiner::new(audit, origins);
         let mut unexplained = Vec::new();
         for subject in &subjects {
-            let faults = diagnosis.results.failing(subject).map(|run| &audit.faults[run.fault]).collect();
-            let repairs = Examiner { audit, origins, faults }.repairs(subject);
+            let faults: Vec<&Fault> =
+                diagnosis.results.failing(subject).map(|run| &audit.faults[run.fault]).collect();
+            let repairs = examiner.repairs(subject, &faults);
             let is_open =
                 |run: &&Run| !repairs.iter().any(|repair| repair.weakness.explains(&audit.faults[run.fault]));
             unexplained.extend(worst(diagnosis.results.failing(subject).filter(is_open)).cloned());
             repairs.into_iter().for_each(|repair| diagnosis.add(audit, subject, repair));
         }
-        // A subject comes after those on which it depends.
-        unexplained.sort_by(|a, b| a.subject.cmp(&b.subject));
-        unexplained.into_iter().for_each(|run| diagnosis.add_dependent(audit, run));
+        diagnosis.add_dependents(audit, unexplained);
+
         for finding in &mut diagnosis.findings {
             finding.runs.sort_by(Run::rank);
-            let Some(repair) = &finding.repair else { continue };
+            let Some(repair) = &mut finding.repair else { continue };
+            repair.dedup();
             let subjects: Vec<Subject> = finding.runs.iter().map(|run| run.subject.clone()).collect();
             finding.title = Some(repair.weakness.title(&audit.scenario, &subjects));
             finding.edits = edits::resolve(&repair.values, origins);
-            finding.remedy = describe(audit, &repair.changes);
-            finding.risk = risk(audit, &repair.changes);
+
+            let applied = Changed::new(audit, repair.changes.iter().collect()).applied;
+            finding.remedy = describe(audit, &applied);
+            finding.risk =
+                join_risks(&Vec::from_iter(applied.iter().filter_map(|(change, _)| change.risk())));
         }
         diagnosis.findings.sort_by(|a, b| a.worst().rank(b.worst()));
         diagnosis
@@ -131,64 +138,67 @@ impl Diagnosis {
             Some(finding) => {
                 finding.runs.push(run);
                 finding.faults.extend(faults);
-                finding.repair.iter_mut().for_each(|known| known.absorb(repair.clone()));
+                finding.repair.as_mut().expect("it has a weakness").absorb(repair);
             }
             None => self.findings.push(Finding::new(run, faults, Some(repair))),
         }
     }
 
-    /// Adds a subject to the finding that has its worst fault and that it can depend on. A group needs its topics, the
-    /// transactional client a group, and everything the cluster.
-    fn add_dependent(&mut self, audit: &Audit, run: Run) {
-        let depends_on = |other: &Subject| match (&run.subject, other) {
-            (Subject::Cluster, _) => false,
-            (_, Subject::Cluster) | (Subject::Transactions, Subject::Group(_)) => true,
-            // Its own topics are as slow to fail over as any.
-            (Subject::Transactions, Subject::Topic(_)) => run.impact.unavailable.is_none(),
-            (Subject::Group(group), Subject::Topic(topic)) => audit.groups[group].contains(topic),
-            _ => false,
-        };
-        let is_cause = |finding: &&mut Finding| {
-            finding.faults.contains(&run.fault) && finding.runs.iter().any(|it| depends_on(&it.subject))
-        };
-        match self.findings.iter_mut().find(is_cause) {
-            Some(finding) if finding.subjects().any(|known| *known == run.subject) => {}
-            Some(finding) => finding.dependents.push(run.subject),
-            None => self.add_unexplained(audit, run),
+    /// Adds each subject to the first finding that has its worst fault and that it can depend on.
+    fn add_dependents(&mut self, audit: &Audit, mut runs: Vec<Run>) {
+        let mut findings_of: BTreeMap<Subject, Vec<usize>> = BTreeMap::new();
+        for (index, finding) in self.findings.iter().enumerate() {
+            finding
+                .runs
+                .iter()
+                .for_each(|run| findings_of.entry(run.subject.clone()).or_default().push(index));
+        }
+
+        // A subject comes after those on which it depends.
+        runs.sort_by(|a, b| a.subject.cmp(&b.subject));
+        for run in runs {
+            let needed = dependencies(audit, &run);
+            let candidates = needed.iter().filter_map(|subject| findings_of.get(subject)).flatten().copied();
+            let cause = candidates.filter(|index| self.findings[*index].faults.contains(&run.fault)).min();
+
+            let own = findings_of.entry(run.subject.clone()).or_default();
+            match cause {
+                Some(index) if own.contains(&index) => {}
+                Some(index) => self.findings[index].dependents.push(run.subject),
+                None => own.push(self.add_unexplained(audit, run)),
+            }
         }
     }
 
-    /// Groups the subjects that one kind of fault harms in the same way and for the same reason.
-    fn add_unexplained(&mut self, audit: &Audit, run: Run) {
+    /// Groups the subjects that one kind of fault harms in the same way and for the same reason. Returns the index of
+    /// the finding.
+    fn add_unexplained(&mut self, audit: &Audit, run: Run) -> usize {
         let key = |run: &Run| {
             let cause = run.impact.causes.iter().rev().find_map(|cause| cause.setting.clone());
             (discriminant(&audit.faults[run.fault]), run.impact.effect(), cause)
         };
         let faults = self.results.failing(&run.subject).map(|run| run.fault).collect();
-        match self
-            .findings
-            .iter_mut()
-            .find(|finding| finding.repair.is_none() && key(finding.worst()) == key(&run))
-        {
-            Some(finding) => {
-                finding.runs.push(run);
-                finding.faults.extend(faults);
-            }
-            None => self.findings.push(Finding::new(run, faults, None)),
-        }
+        let is_alike = |finding: &Finding| finding.repair.is_none() && key(finding.worst()) == key(&run);
+        let Some(index) = self.findings.iter().position(is_alike) else {
+            self.findings.push(Finding::new(run, faults, None));
+            return self.findings.len() - 1;
+        };
+
+        self.findings[index].runs.push(run);
+        self.findings[index].faults.extend(faults);
+        index
     }
 
     /// Returns the audit of the cluster with all remedies at once, if there are any.
     pub fn trial(&self, audit: &Audit) -> Option<Audit> {
         let repairable = || self.findings.iter().filter(|finding| finding.remedy.is_some());
-        let mut changes: Vec<Change> =
-            repairable().flat_map(|it| &it.repair).flat_map(|it| it.changes.clone()).collect();
-        changes.sort_by_key(rank);
+        let changes: Vec<&Change> =
+            repairable().flat_map(|it| &it.repair).flat_map(|it| &it.changes).collect();
         let subjects: BTreeSet<&Subject> = repairable().flat_map(Finding::subjects).collect();
         let faults: BTreeSet<usize> =
             subjects.iter().flat_map(|it| self.results.failing(it)).map(|run| run.fault).collect();
         let faults: Vec<&Fault> = faults.into_iter().map(|index| &audit.faults[index]).collect();
-        (!changes.is_empty()).then(|| audit.with_changes(&changes, &faults, &subjects))
+        (!changes.is_empty()).then(|| audit.with_changes(changes, &faults, &subjects))
     }
 
     /// Records the results of [`Diagnosis::trial`].
@@ -204,12 +214,19 @@ impl Diagnosis {
         self.repaired = Some(repaired);
     }
 
-    /// Returns the remedies that concern a subject, and its worst impact with them.
-    pub(super) fn remedy_of(&self, subject: &Subject) -> Option<(String, &Impact)> {
-        let own = self.findings.iter().filter(|finding| finding.subjects().any(|it| it == subject));
-        let texts: Vec<&str> = own.filter_map(|finding| finding.remedy.as_deref()).collect();
-        let after = worst(self.repaired.as_ref()?.of(subject)).filter(|_| !texts.is_empty())?;
-        Some((texts.join(" and "), &after.impact))
+    /// Returns the remedies that concern each subject, and its worst impact with them.
+    pub(super) fn remedies(&self) -> BTreeMap<&Subject, (String, &Impact)> {
+        let mut texts: BTreeMap<&Subject, Vec<&str>> = BTreeMap::new();
+        for finding in &self.findings {
+            let Some(remedy) = &finding.remedy else { continue };
+            finding.subjects().for_each(|subject| texts.entry(subject).or_default().push(remedy));
+        }
+
+        let tried = texts.into_iter().filter_map(|(subject, texts)| {
+            let after = worst(self.repaired.as_ref()?.of(subject))?;
+            Some((subject, (texts.join(" and "), &*after.impact)))
+        });
+        tried.collect()
     }
 
     /// Returns true if the outage of a finding's worst run is explained by another finding. One fault can show both.
@@ -235,40 +252,32 @@ fn defects(audit: &Audit, origins: Origins<'_>) -> Vec<Caveat> {
     audit.scenario.defects.iter().cloned().chain(of_default).collect()
 }
 
-/// Orders changes so that nodes exist and have their zones before replicas are assigned to them.
-fn rank(change: &Change) -> u8 {
-    match change {
-        Change::Brokers(_) => 0,
-        Change::Controllers(_) => 1,
-        Change::SpreadOverZones => 2,
-        Change::RackAwareness => 3,
-        _ => 4,
+/// Returns the subjects with which that of a run can fail. A group needs its topics, the transactional client a group,
+/// and everything the cluster.
+fn dependencies(audit: &Audit, run: &Run) -> Vec<Subject> {
+    let mut all = vec![Subject::Cluster];
+    match &run.subject {
+        Subject::Cluster => return Vec::new(),
+        Subject::Topic(_) => {}
+        Subject::Group(group) => all.extend(audit.groups[group].iter().cloned().map(Subject::Topic)),
+        Subject::Transactions => {
+            all.extend(audit.groups.keys().cloned().map(Subject::Group));
+            // Its own topics are as slow to fail over as any.
+            if run.impact.unavailable.is_none() {
+                all.extend(audit.topic_indexes.keys().cloned().map(Subject::Topic));
+            }
+        }
     }
-}
-
-fn risk(audit: &Audit, changes: &[Change]) -> Option<String> {
-    let mut changes = changes.to_vec();
-    changes.sort_by_key(rank);
-    join_risks(&risks(&audit.scenario, &changes))
+    all
 }
 
 /// Returns the words for the changes that have an effect. Equal changes of several topics are named once.
-fn describe(audit: &Audit, changes: &[Change]) -> Option<String> {
-    let (mut scenario, mut phrases) = (audit.scenario.clone(), Vec::new());
-    let mut changes = changes.to_vec();
-    changes.sort_by_key(rank);
-    for change in &changes {
-        let Some(Applied { new, place, old, method, .. }) = change.apply(&mut scenario) else { continue };
-        let is_declared = |name: &String| scenario.topics.iter().any(|topic| topic.name == *name);
-        let place = match change {
-            Change::Reassign { topic, .. } | Change::Set { scope: Scope::Topic(topic), .. }
-                if is_declared(topic) =>
-            {
-                ""
-            }
-            _ => &place,
-        };
-        let old = old.map_or_else(String::new, |old| format!(" instead of {old}"));
+fn describe(audit: &Audit, applied: &[(&Change, Applied)]) -> Option<String> {
+    let mut phrases = Vec::new();
+    for (change, Applied { new, place, old, method, .. }) in applied {
+        let is_of_declared_topic = topic_of(change).is_some_and(|name| audit.topic(name).is_some());
+        let place = if is_of_declared_topic { "" } else { place.as_str() };
+        let old = old.as_ref().map_or_else(String::new, |old| format!(" instead of {old}"));
         let phrase = format!("{new}{place}{old}{method}");
         phrases.extend((!phrases.contains(&phrase)).then_some(phrase));
     }

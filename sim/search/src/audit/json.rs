@@ -18,6 +18,8 @@ struct Document<'a> {
     version: String,
     runs: u64,
     planned: u64,
+    topics: usize,
+    simulated_topics: usize,
     max_outage_seconds: f64,
     faults: Vec<String>,
     differences: Vec<CaveatJson<'a>>,
@@ -63,6 +65,7 @@ struct SubjectJson<'a> {
     text: String,
     fault: String,
     seed: u64,
+    simulated_as: Option<&'a str>,
     impact: ImpactJson,
     longest_outage_seconds: f64,
     failing_faults: Vec<String>,
@@ -94,6 +97,7 @@ impl Summary<'_> {
         let defects = diagnosis.defects.iter().map(caveat).map(|CaveatJson { text, file, line }| {
             FindingJson { title: text.to_owned(), file, line, ..FindingJson::default() }
         });
+        let mut remedies = diagnosis.remedies();
         reports::json::to_value(&Document {
             scenario: &audit.scenario.name,
             verdict: match diagnosis.verdict() {
@@ -104,6 +108,8 @@ impl Summary<'_> {
             version: audit.scenario.cluster.release.to_string(),
             runs: diagnosis.results.runs,
             planned: self.planned,
+            topics: audit.scenario.topics.len(),
+            simulated_topics: self.simulated_topics,
             max_outage_seconds: audit.max_outage.as_secs_f64(),
             faults: audit.faults.iter().map(Fault::name).collect(),
             differences: audit.scenario.differences.iter().map(caveat).collect(),
@@ -111,7 +117,12 @@ impl Summary<'_> {
             findings: defects
                 .chain(diagnosis.findings.iter().map(|finding| self.finding_json(finding)))
                 .collect(),
-            subjects: diagnosis.results.worst_runs().into_iter().map(|run| self.subject_json(run)).collect(),
+            subjects: diagnosis
+                .results
+                .worst_runs()
+                .into_iter()
+                .map(|run| self.subject_json(run, remedies.remove(&run.subject)))
+                .collect(),
         })
     }
 
@@ -137,13 +148,8 @@ impl Summary<'_> {
         }
     }
 
-    fn subject_json<'a>(&self, worst: &'a Run) -> SubjectJson<'a> {
-        let (kind, name) = match &worst.subject {
-            Subject::Cluster => ("cluster", None),
-            Subject::Topic(name) => ("topic", Some(name.as_str())),
-            Subject::Group(name) => ("group", Some(name.as_str())),
-            Subject::Transactions => ("transactions", None),
-        };
+    fn subject_json<'a>(&self, worst: &'a Run, tried: Option<(String, &Impact)>) -> SubjectJson<'a> {
+        let (kind, name) = kind_and_name(&worst.subject);
         let (results, faults) = (&self.diagnosis.results, &self.audit.faults);
         // After a power loss, the clients' own timeouts decide.
         let own =
@@ -155,10 +161,11 @@ impl Summary<'_> {
             text: self.headline(worst),
             fault: faults[worst.fault].name(),
             seed: worst.seed,
+            simulated_as: worst.simulated_as.as_deref().and_then(|equal| kind_and_name(equal).1),
             impact: impact(&worst.impact),
             longest_outage_seconds: round(own.map(|run| run.impact.down_seconds).fold(0.0, f64::max)),
             failing_faults: results.failing(&worst.subject).map(|run| faults[run.fault].name()).collect(),
-            remedy: self.diagnosis.remedy_of(&worst.subject).map(|(change, after)| remedy(change, after)),
+            remedy: tried.map(|(change, after)| remedy(change, after)),
             reproduce: self.replay(worst),
         }
     }
@@ -166,6 +173,15 @@ impl Summary<'_> {
 
 fn caveat(caveat: &Caveat) -> CaveatJson<'_> {
     CaveatJson { text: &caveat.text, file: caveat.file.as_deref(), line: caveat.line }
+}
+
+fn kind_and_name(subject: &Subject) -> (&'static str, Option<&str>) {
+    match subject {
+        Subject::Cluster => ("cluster", None),
+        Subject::Topic(name) => ("topic", Some(name)),
+        Subject::Group(name) => ("group", Some(name)),
+        Subject::Transactions => ("transactions", None),
+    }
 }
 
 fn remedy(change: String, after: &Impact) -> RemedyJson {

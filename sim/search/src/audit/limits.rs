@@ -6,8 +6,8 @@ use reports::plain::counted;
 
 use crate::audit::plan::Audit;
 use crate::audit::probes::Probe;
-use crate::audit::settings::{self, Role, UNCLEAN};
-use crate::remedy::{MIN_ISR, replicas};
+use crate::audit::settings::{self, Role, TopicDefaults, UNCLEAN};
+use crate::remedy::MIN_ISR;
 
 impl Audit {
     /// Returns clauses, each to follow "Not tested:".
@@ -25,10 +25,12 @@ impl Audit {
         {
             all.push("transactions, which are tried only when a broker dies".to_owned());
         }
-        let is_untried =
-            |name: &&String| !cluster.release.elects_uncleanly || replicas(scenario, name) > Some(2);
-        let names = scenario.topics.iter().map(|topic| &topic.name).filter(is_untried);
-        let unclean = names.filter(|name| settings::allows_unclean(scenario, name)).count();
+        let defaults = TopicDefaults::new(scenario);
+        let untried = scenario
+            .topics
+            .iter()
+            .filter(|topic| !cluster.release.elects_uncleanly || topic.replication_factor > 2);
+        let unclean = untried.filter(|topic| defaults.allows_unclean(topic)).count();
         let (topics, release) = (counted(unclean as u64, "topic"), cluster.release);
         all.extend((unclean > 0).then(|| match release.elects_uncleanly {
             true => {

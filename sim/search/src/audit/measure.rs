@@ -23,8 +23,18 @@ use crate::sweep::summary::failure_reason;
 #[derive(Clone, Debug, Default)]
 pub struct Measurement {
     pub impacts: BTreeMap<Subject, Impact>,
+    /// The topics and groups that were not simulated, under the equal subject that was.
+    pub represented: BTreeMap<Subject, Vec<Represented>>,
     /// Set if a guarantee was violated or Highwater itself failed.
     pub violation: Option<Verdict>,
+}
+
+/// A subject that gets the impact of an equal one.
+#[derive(Clone, Debug)]
+pub struct Represented {
+    pub subject: Subject,
+    /// The index of the run's fault, or of the subject's own unclean election.
+    pub fault: usize,
 }
 
 /// Notes after the last step how long each consumer went without a record.
@@ -43,13 +53,14 @@ impl Script for ReadGaps {
 }
 
 /// Runs the scenario of [`Audit::file`] for a fault. There is no outcome if Highwater itself has failed.
-pub fn measure(
+pub fn measure<'a>(
     audit: &Audit,
+    groups: impl Iterator<Item = &'a String>,
     fault: &Fault,
     scenario: &Scenario,
     options: &RunOptions,
 ) -> Result<(Measurement, Option<Outcome>), RunError> {
-    let groups = audit.groups.keys().map(|group| (Subject::Group(group.clone()), reader(group), GROUP_TOPIC));
+    let groups = groups.map(|group| (Subject::Group(group.clone()), reader(group), GROUP_TOPIC));
     let readers: Vec<_> = groups
         .chain([(Subject::Transactions, TRANSACTIONAL.to_owned(), TRANSACTION_TOPIC)])
         .filter(|(_, name, _)| scenario.clients.iter().any(|client| client.name == *name))
@@ -61,7 +72,10 @@ pub fn measure(
         Err(RunError::Crash(crash)) => {
             let impacts =
                 [(Subject::Cluster, Impact { failure: Some(crash.to_string()), ..Impact::default() })].into();
-            return Ok((Measurement { impacts, violation: Some(Verdict::Crash) }, None));
+            return Ok((
+                Measurement { impacts, violation: Some(Verdict::Crash), ..Measurement::default() },
+                None,
+            ));
         }
         Err(error) => return Err(error),
     };
@@ -69,7 +83,7 @@ pub fn measure(
     let violation =
         (!matches!(verdict, Verdict::Pass | Verdict::Expectation | Verdict::Liveness)).then_some(verdict);
     let mut impacts = BTreeMap::new();
-    for topic in &audit.scenario.topics {
+    for topic in scenario.topics.iter().filter(|topic| audit.topic(&topic.name).is_some()) {
         impacts.extend(
             on_topic(&topic.name, run.report).map(|impact| (Subject::Topic(topic.name.clone()), impact)),
         );
@@ -95,7 +109,7 @@ pub fn measure(
         }
         None => only_losses(impacts, fault, scenario),
     };
-    Ok((Measurement { impacts, violation }, Some(outcome)))
+    Ok((Measurement { impacts, violation, ..Measurement::default() }, Some(outcome)))
 }
 
 const NO_QUORUM: &str =

@@ -3,12 +3,13 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use history::film::format::{Focus, FocusKind, Harm};
 use reports::{Cause, Verdict};
 use sim::runner::Outcome;
 
-use crate::audit::measure::Measurement;
+use crate::audit::measure::{Measurement, Represented};
 use crate::audit::traffic::{TRANSACTIONAL, reader, writer};
 use crate::sweep::totals::severity;
 
@@ -118,10 +119,17 @@ pub struct Run {
     /// The index of the fault.
     pub fault: usize,
     pub seed: u64,
-    pub impact: Impact,
+    pub impact: Arc<Impact>,
+    /// The equal topic or group that was simulated instead of the subject.
+    pub simulated_as: Option<Arc<Subject>>,
 }
 
 impl Run {
+    /// Returns the subject whose client the run has.
+    pub fn simulated(&self) -> &Subject {
+        self.simulated_as.as_deref().unwrap_or(&self.subject)
+    }
+
     /// Orders the runs of a finding: by the kind of harm, and then those first on which the others depend.
     pub(super) fn rank(&self, other: &Run) -> Ordering {
         let depth = |run: &Run| match run.subject {
@@ -131,7 +139,9 @@ impl Run {
             Subject::Transactions => 3,
         };
         let key = |run: &Run| (Reverse(run.impact.effect()), depth(run));
-        key(self).cmp(&key(other)).then_with(|| other.impact.compare(&self.impact))
+        let by_harm = key(self).cmp(&key(other)).then_with(|| other.impact.compare(&self.impact));
+        // The headline should name a subject that its replay shows.
+        by_harm.then(self.simulated_as.is_some().cmp(&other.simulated_as.is_some()))
     }
 }
 
@@ -143,28 +153,47 @@ pub fn worst<'a>(runs: impl IntoIterator<Item = &'a Run>) -> Option<&'a Run> {
 /// The results of all runs.
 #[derive(Clone, Debug, Default)]
 pub struct Results {
-    subjects: BTreeMap<Subject, BTreeMap<usize, Run>>,
+    /// The runs of each subject, in the order of their faults.
+    subjects: BTreeMap<Subject, Vec<Run>>,
     /// Set if a guarantee was violated or Highwater itself failed.
     pub(super) violation: Option<Verdict>,
     pub runs: u64,
 }
 
 impl Results {
-    pub fn add(&mut self, fault: usize, seed: u64, measured: Measurement) {
+    pub fn add(&mut self, fault: usize, seed: u64, mut measured: Measurement) {
         self.runs += 1;
         self.violation =
             self.violation.into_iter().chain(measured.violation).max_by_key(|verdict| severity(*verdict));
+
         for (subject, impact) in measured.impacts {
-            let runs = self.subjects.entry(subject.clone()).or_default();
-            if runs.get(&fault).is_none_or(|known| impact.compare(&known.impact).is_gt()) {
-                runs.insert(fault, Run { subject, fault, seed, impact });
+            let impact = Arc::new(impact);
+            let simulated = Arc::new(subject.clone());
+            for Represented { subject, fault } in measured.represented.remove(&subject).unwrap_or_default() {
+                self.keep_worst(Run {
+                    subject,
+                    fault,
+                    seed,
+                    impact: impact.clone(),
+                    simulated_as: Some(simulated.clone()),
+                });
             }
+            self.keep_worst(Run { subject, fault, seed, impact, simulated_as: None });
+        }
+    }
+
+    fn keep_worst(&mut self, run: Run) {
+        let runs = self.subjects.entry(run.subject.clone()).or_default();
+        match runs.binary_search_by_key(&run.fault, |known| known.fault) {
+            Ok(index) if run.impact.compare(&runs[index].impact).is_gt() => runs[index] = run,
+            Ok(_) => {}
+            Err(index) => runs.insert(index, run),
         }
     }
 
     /// Returns a subject's worst run with each fault.
     pub fn of(&self, subject: &Subject) -> impl Iterator<Item = &Run> + Clone + use<'_> {
-        self.subjects.get(subject).into_iter().flat_map(BTreeMap::values)
+        self.subjects.get(subject).into_iter().flatten()
     }
 
     /// Returns those that fail the audit.
@@ -174,7 +203,7 @@ impl Results {
 
     /// Returns the worst run of each subject, worst first.
     pub fn worst_runs(&self) -> Vec<&Run> {
-        let mut all: Vec<&Run> = self.subjects.values().filter_map(|runs| worst(runs.values())).collect();
+        let mut all: Vec<&Run> = self.subjects.values().filter_map(worst).collect();
         all.sort_by(|a, b| b.impact.compare(&a.impact));
         all
     }

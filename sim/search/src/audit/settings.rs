@@ -2,7 +2,7 @@
 
 use broker_core::config::node_key;
 use broker_core::coordinator::TRANSACTION_TOPIC;
-use scenario::{NodeDef, Scenario};
+use scenario::{NodeDef, Scenario, Topic};
 
 pub(crate) use crate::plans::is_internal;
 use crate::remedy::MIN_ISR;
@@ -43,26 +43,39 @@ pub fn is_on_anywhere(scenario: &Scenario, role: Role, name: &str) -> bool {
     values(scenario, role, name).any(|value| value == "true")
 }
 
-/// Returns a setting of a declared topic, unless it inherits it.
-pub fn own<'a>(scenario: &'a Scenario, topic: &str, name: &str) -> Option<&'a str> {
-    Some(scenario.topics.iter().find(|it| it.name == topic)?.config.get(name)?.trim())
+/// Returns a setting of a topic, unless it inherits it. An internal topic need not be declared.
+pub fn own<'a>(declared: Option<&'a Topic>, name: &str) -> Option<&'a str> {
+    Some(declared?.config.get(name)?.trim())
 }
 
-/// Returns the `min.insync.replicas` of a declared or an internal topic. Where nodes differ, the highest stops it first.
-pub fn min_isr(scenario: &Scenario, topic: &str) -> usize {
-    if topic == TRANSACTION_TOPIC {
-        return highest(scenario, Role::Broker, TRANSACTION_MIN_ISR);
+/// What topics inherit from the nodes. Looking that up for each topic would be slow.
+pub struct TopicDefaults {
+    /// Where nodes differ, the highest stops a topic first.
+    min_isr: usize,
+    transaction_min_isr: usize,
+    allows_unclean: bool,
+}
+
+impl TopicDefaults {
+    pub fn new(scenario: &Scenario) -> TopicDefaults {
+        let role = if scenario.cluster.release.has_elr() { Role::Controller } else { Role::Broker };
+        TopicDefaults {
+            min_isr: highest(scenario, role, MIN_ISR),
+            transaction_min_isr: highest(scenario, Role::Broker, TRANSACTION_MIN_ISR),
+            allows_unclean: is_on_anywhere(scenario, Role::Controller, UNCLEAN),
+        }
     }
-    let role = if scenario.cluster.release.has_elr() { Role::Controller } else { Role::Broker };
-    own(scenario, topic, MIN_ISR)
-        .and_then(|value| value.parse().ok())
-        .unwrap_or_else(|| highest(scenario, role, MIN_ISR))
-}
 
-/// Returns true if a topic is configured for unclean elections, whether or not the release holds any.
-pub fn allows_unclean(scenario: &Scenario, topic: &str) -> bool {
-    match own(scenario, topic, UNCLEAN) {
-        Some(value) => value.eq_ignore_ascii_case("true"),
-        None => is_on_anywhere(scenario, Role::Controller, UNCLEAN),
+    /// Returns the `min.insync.replicas` of a declared or an internal topic.
+    pub fn min_isr(&self, name: &str, declared: Option<&Topic>) -> usize {
+        if name == TRANSACTION_TOPIC {
+            return self.transaction_min_isr;
+        }
+        own(declared, MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(self.min_isr)
+    }
+
+    /// Returns true if a topic is configured for unclean elections, whether or not the release holds any.
+    pub fn allows_unclean(&self, topic: &Topic) -> bool {
+        own(Some(topic), UNCLEAN).map_or(self.allows_unclean, |value| value.eq_ignore_ascii_case("true"))
     }
 }

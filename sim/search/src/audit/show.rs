@@ -24,6 +24,8 @@ pub struct Summary<'a> {
     pub command: String,
     /// The number of runs that were planned.
     pub planned: u64,
+    /// The number of topics that the first seed has simulated.
+    pub simulated_topics: usize,
     /// The faults and probes that the user has left out.
     pub skipped: &'a [String],
 }
@@ -129,6 +131,9 @@ impl Summary<'_> {
                 false => "It stands for any topic that is created with the controllers' defaults.",
             }.to_owned());
         }
+        lines.extend(
+            worst.simulated_as.iter().map(|equal| format!("This was measured on {equal}, which is equal.")),
+        );
         lines.extend(impact.failure.iter().chain(&impact.unavailable).take(1).cloned());
         if impact.lost == 0 && impact.failure.is_none() && !self.diagnosis.has_foreign_causes(finding) {
             lines.extend(cause(impact).map(|cause| format!("Why: {cause}.")));
@@ -256,19 +261,25 @@ impl Summary<'_> {
         [result].into_iter().chain(differences).collect::<Vec<_>>().join("; ")
     }
 
-    pub fn introduction(&self) -> [String; 2] {
+    pub fn introduction(&self) -> Vec<String> {
         let Audit { scenario, groups, faults, max_outage, .. } = self.audit;
-        let partitions: i32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
+        let partitions: i64 = scenario.topics.iter().map(|topic| i64::from(topic.partitions)).sum();
         let (release, nodes, topics) =
             (scenario.cluster.release, scenario.cluster.nodes.len(), scenario.topics.len());
-        [
+        let mut lines = vec![
             format!(
                 "Kafka {release}, nodes: {nodes}, topics: {topics}, partitions: {partitions}, groups: {}, faults: {}",
                 groups.len(),
                 faults.len()
             ),
             format!("An outage may last {max_outage}, and {CLIENT_TIMEOUTS} more after a power loss."),
-        ]
+        ];
+
+        let simulated = self.simulated_topics;
+        lines.extend((simulated < topics).then(|| {
+            format!("Equal topics are simulated once: the runs have {simulated} of the {topics} topics.")
+        }));
+        lines
     }
 }
 

@@ -1,17 +1,19 @@
 //! Names what lets a subject fail, and chooses the usual changes. Whether they help is decided by running them.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use reports::plain::counted;
-use scenario::origin::Item;
+use scenario::origin::{Item, Origin};
 use scenario::{NodeDef, Scenario};
 
+use crate::audit::changes::topic_of;
 use crate::audit::edits::{NewValue, Origins};
 use crate::audit::faults::Fault;
 use crate::audit::plan::Audit;
 use crate::audit::results::Subject;
-use crate::audit::settings::{self, DEFAULT_REPLICAS, Role, TRANSACTION_MIN_ISR, UNCLEAN};
+use crate::audit::settings::{self, DEFAULT_REPLICAS, Role, TRANSACTION_MIN_ISR, TopicDefaults, UNCLEAN};
 use crate::remedy::{Change, MIN_ISR, SAFE_REPLICAS, Scope, replicas, replication_setting};
 
 const SESSION_TIMEOUT: &str = "broker.session.timeout.ms";
@@ -159,33 +161,56 @@ impl Repair {
 
     /// Adds the changes of another repair, whose weakness follows from this one's.
     pub fn absorb(&mut self, other: Repair) {
-        for change in other.changes {
-            self.changes.extend((!self.changes.contains(&change)).then_some(change));
-        }
-        for value in other.values {
-            self.values.extend((!self.values.contains(&value)).then_some(value));
-        }
+        self.changes.extend(other.changes);
+        self.values.extend(other.values);
+    }
+
+    /// Removes the repeats of what several subjects need.
+    pub fn dedup(&mut self) {
+        let mut by_topic: BTreeMap<Option<String>, Vec<Change>> = BTreeMap::new();
+        self.changes.retain(|change| {
+            let known = by_topic.entry(topic_of(change).cloned()).or_default();
+            let is_new = !known.contains(change);
+            known.extend(is_new.then(|| change.clone()));
+            is_new
+        });
+
+        let mut known = BTreeSet::new();
+        self.values.retain(|value| known.insert(value.clone()));
     }
 }
 
-/// Finds the repairs for one subject.
+/// Finds the repairs for subjects. It looks up once what is the same for all of them.
 pub struct Examiner<'a> {
-    pub audit: &'a Audit,
-    pub origins: Origins<'a>,
-    /// The faults that harm the subject.
-    pub faults: Vec<&'a Fault>,
+    audit: &'a Audit,
+    origins: Origins<'a>,
+    defaults: TopicDefaults,
+    session_ms: usize,
+    default_replicas: Vec<Origin>,
+    of_groups: OnceCell<Vec<Repair>>,
 }
 
-impl Examiner<'_> {
-    /// Returns no repair for a subject that only fails with another.
-    pub fn repairs(&self, subject: &Subject) -> Vec<Repair> {
+impl<'a> Examiner<'a> {
+    pub fn new(audit: &'a Audit, origins: Origins<'a>) -> Examiner<'a> {
+        Examiner {
+            audit,
+            origins,
+            defaults: TopicDefaults::new(&audit.scenario),
+            session_ms: settings::highest(&audit.scenario, Role::Controller, SESSION_TIMEOUT),
+            default_replicas: origins(&Item::Setting(DEFAULT_REPLICAS.to_owned())),
+            of_groups: OnceCell::new(),
+        }
+    }
+
+    /// `faults` are those that harm the subject. Returns no repair for a subject that only fails with another.
+    pub fn repairs(&self, subject: &Subject, faults: &[&Fault]) -> Vec<Repair> {
         let mut all = match subject {
             Subject::Cluster => self.of_cluster(),
             Subject::Topic(name) => self.of_topic(name),
-            Subject::Group(_) => self.of_topic(GROUP_TOPIC),
+            Subject::Group(_) => self.of_groups.get_or_init(|| self.of_topic(GROUP_TOPIC)).clone(),
             Subject::Transactions => self.of_topic(TRANSACTION_TOPIC),
         };
-        all.retain(|repair| self.faults.iter().any(|fault| repair.weakness.explains(fault)));
+        all.retain(|repair| faults.iter().any(|fault| repair.weakness.explains(fault)));
         all
     }
 
@@ -238,9 +263,13 @@ impl Examiner<'_> {
 
     fn of_topic(&self, topic: &str) -> Vec<Repair> {
         let scenario = &self.audit.scenario;
-        let old = replicas(scenario, topic).expect("the topic is declared or internal");
-        let (min_isr, brokers) =
-            (settings::min_isr(scenario, topic), scenario.cluster.initial_brokers().len());
+        let declared = self.audit.topic(topic);
+        let old =
+            declared.map(|it| it.replication_factor as usize).or_else(|| replicas(&self.audit.bare, topic));
+        let old = old.expect("the topic is declared or internal");
+        let min_isr = self.defaults.min_isr(topic, declared);
+        let brokers = scenario.cluster.initial_brokers().len();
+
         let (mut all, mut count) = (Vec::new(), old);
         if old > brokers || min_isr >= old {
             let needs_brokers = brokers < SAFE_REPLICAS && (brokers <= min_isr || old > brokers);
@@ -255,10 +284,10 @@ impl Examiner<'_> {
             }
         }
         all.extend(self.of_zones(topic, count, min_isr.min(count - 1)).filter(|_| brokers >= SAFE_REPLICAS));
-        let is_own = settings::own(scenario, topic, UNCLEAN).is_some();
+        let is_own = settings::own(declared, UNCLEAN).is_some();
         let scope = if is_own { Scope::Topic(topic.to_owned()) } else { Scope::Nodes };
         all.push(Repair::setting(Weakness::UncleanElections { is_own }, scope, UNCLEAN, false));
-        let session = settings::highest(scenario, Role::Controller, SESSION_TIMEOUT);
+        let session = self.session_ms;
         if session > DEFAULT_SESSION_MS
             && (session + FAILOVER_MS) as f64 > self.audit.max_outage.as_secs_f64() * 1e3
         {
@@ -273,8 +302,8 @@ impl Examiner<'_> {
     }
 
     fn replicas(&self, topic: &str, old: usize, count: usize) -> Repair {
-        let (own, default) = (Item::Replicas(topic.to_owned()), Item::Setting(DEFAULT_REPLICAS.to_owned()));
-        let inherits = self.audit.is_default_topic(topic) || (self.origins)(&own) == (self.origins)(&default);
+        let own = Item::Replicas(topic.to_owned());
+        let inherits = self.audit.is_default_topic(topic) || (self.origins)(&own) == self.default_replicas;
         let setting = replication_setting(topic).or(inherits.then_some(DEFAULT_REPLICAS));
         let weakness = Weakness::Replicas { setting, count: old };
         match setting {
@@ -295,7 +324,7 @@ impl Examiner<'_> {
     }
 
     fn min_isr(&self, topic: &str, value: usize, new: usize) -> Repair {
-        if settings::own(&self.audit.scenario, topic, MIN_ISR).is_some() {
+        if settings::own(self.audit.topic(topic), MIN_ISR).is_some() {
             return Repair::setting(
                 Weakness::MinIsr { setting: None, value },
                 Scope::Topic(topic.to_owned()),
@@ -325,8 +354,7 @@ impl Examiner<'_> {
             let value = NewValue::text("the zone of each node");
             parts.push(Repair::new(Weakness::Zones, Change::RackAwareness, Item::RackAwareness, value));
         }
-        let assignment =
-            scenario.topics.iter().find(|it| it.name == topic).and_then(|it| it.assignment.as_ref());
+        let assignment = self.audit.topic(topic).and_then(|it| it.assignment.as_ref());
         let zone = |id: &i32| cluster.zone_of(cluster.nodes.iter().find(|node| node.id == *id)?);
         let is_crowded = |ids: &Vec<i32>| {
             ids.iter().any(|id| {

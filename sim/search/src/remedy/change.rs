@@ -189,7 +189,7 @@ impl Change {
     }
 
     /// Returns what the change costs or endangers, as a clause. Fixing a bug has no risk.
-    pub(super) fn risk(&self) -> Option<&'static str> {
+    pub(crate) fn risk(&self) -> Option<&'static str> {
         Some(match self {
             Change::Set { .. } => self.row()?.risk,
             Change::Reassign { .. } => "each new replica takes disk space, and bandwidth while it is copied",
