@@ -35,13 +35,44 @@ struct Open {
     replicas: BTreeMap<usize, Vec<i32>>,
 }
 
+/// What the line of a partition says.
+struct Partition {
+    index: usize,
+    /// The replicas once its reassignment, if any, is complete.
+    final_replicas: Vec<i32>,
+    is_reassigned: bool,
+    state: PartitionState,
+}
+
+impl Open {
+    fn add(&mut self, partition: &Partition, location: &Location, inventory: &mut Inventory) {
+        let remarks = &mut inventory.remarks;
+        if partition.is_reassigned {
+            remarks.difference(location, "a reassignment", "the scenario begins after it has completed");
+        }
+
+        let name = format!("{}-{}", self.topic.name, partition.index);
+        if self.replicas.insert(partition.index, partition.final_replicas.clone()).is_some() {
+            remarks.difference(
+                location,
+                name.clone(),
+                "listed more than once, and only the last line counts",
+            );
+        }
+        partition.state.check(name, self.topic.value("min.insync.replicas"), location, remarks);
+    }
+}
+
 /// Adds the topics of a file to the inventory.
 pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), ImportError> {
-    report_unread(source, inventory);
+    let lines = lines(source);
+    report_unread(&lines, inventory);
 
     let mut all: Vec<Open> = Vec::new();
-    for line in lines(source).filter(Line::is_description) {
-        if line.field("PartitionCount").is_some() {
+    let mut partitions: Vec<Option<Partition>> = lines.iter().map(|_| None).collect();
+    for line in lines.iter().filter(|line| line.is_description()) {
+        let parsed = &mut partitions[line.first_alike];
+        if parsed.is_none() && line.field("PartitionCount").is_some() {
             if line.field(DELETED) == Some("true") {
                 let subject = format!("topic {}", line.required("Topic")?);
                 inventory.remarks.difference(
@@ -53,22 +84,15 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
             let topic = Topic::existing(line.required("Topic")?, &line.configs(), &line.location);
             all.push(Open { topic, count: line.number("PartitionCount")?, replicas: BTreeMap::new() });
         } else {
-            let name = line.required("Topic")?;
+            let name = line.topic.map_or_else(|| line.required("Topic"), Ok)?;
             let Some(open) = all.last_mut().filter(|open| open.topic.name == name) else {
                 return Err(line.error(format!("found a partition of {name} without the topic's first line")));
             };
-            let partition = line.number("Partition")?;
-            if open.replicas.insert(partition, line.final_replicas(inventory)?).is_some() {
-                let reason = "listed more than once, and only the last line counts";
-                inventory.remarks.difference(&line.location, format!("{name}-{partition}"), reason);
-            }
-            let min_isr = open.topic.value("min.insync.replicas");
-            line.state()?.check(
-                format!("{name}-{partition}"),
-                min_isr,
-                &line.location,
-                &mut inventory.remarks,
-            );
+            let partition = match parsed {
+                Some(partition) => partition,
+                None => parsed.insert(line.partition()?),
+            };
+            open.add(partition, &line.location, inventory);
         }
     }
 
@@ -88,15 +112,15 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
 }
 
 /// Reports the lines that are not imported, and the first value of each field that is not.
-fn report_unread(source: &Source<'_>, inventory: &mut Inventory) {
+fn report_unread(lines: &[Line<'_>], inventory: &mut Inventory) {
     let mut known = BTreeSet::from(IMPORTED);
-    let mut follows_settings = false;
-    for line in lines(source) {
+    for (index, line) in lines.iter().enumerate().filter(|(index, line)| line.first_alike == *index) {
         if line.is_description() {
             for name in line.filled_fields().filter(|name| known.insert(name)) {
                 report_key("", &[name], &line.location, HARMLESS, &mut inventory.remarks);
             }
         } else {
+            let follows_settings = index > 0 && lines[index - 1].text.contains("PartitionCount:");
             let is_damage = follows_settings || DAMAGE_SIGNS.iter().any(|sign| line.text.contains(sign));
             let reason = "not read as part of a topic's description".to_owned();
             inventory.remarks.add(
@@ -106,23 +130,43 @@ fn report_unread(source: &Source<'_>, inventory: &mut Inventory) {
                 reason,
             );
         }
-        follows_settings = line.text.contains("PartitionCount:");
     }
 }
 
-fn lines<'a>(source: &Source<'a>) -> impl Iterator<Item = Line<'a>> {
-    let filled = source.text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty());
-    filled.map(|(text, number)| Line { text, location: Location::line(source.name, number) })
+fn lines<'a>(source: &Source<'a>) -> Vec<Line<'a>> {
+    let mut all = Vec::new();
+    let mut first_lines = BTreeMap::new();
+    for (text, number) in
+        source.text.lines().map(str::trim_start).zip(1..).filter(|(text, _)| !text.is_empty())
+    {
+        let parts = split_topic(text);
+        let first_alike = parts.map_or(all.len(), |(_, rest)| *first_lines.entry(rest).or_insert(all.len()));
+        let topic = parts.map(|(topic, _)| topic);
+        all.push(Line { text, location: Location::line(source.name, number), topic, first_alike });
+    }
+    all
+}
+
+/// Splits a line of the usual form into the name of its topic and the rest.
+fn split_topic(text: &str) -> Option<(&str, &str)> {
+    let text = text.strip_prefix("Topic: ")?;
+    let end = text.bytes().position(|byte| !byte.is_ascii_graphic() || byte == b':')?;
+    (end > 0 && text.as_bytes()[end].is_ascii_whitespace()).then(|| text.split_at(end))
 }
 
 struct Line<'a> {
     text: &'a str,
     location: Location,
+    /// Set if the line has the usual form.
+    topic: Option<&'a str>,
+    /// The index of the first line that differs at most in its topic. Most partitions of a large cluster repeat an
+    /// earlier one, and need no parsing.
+    first_alike: usize,
 }
 
 impl<'a> Line<'a> {
     fn is_description(&self) -> bool {
-        self.text.trim_start().starts_with("Topic:")
+        self.text.starts_with("Topic:")
     }
 
     /// Returns the names of the fields that have a value, except the settings.
@@ -163,21 +207,16 @@ impl<'a> Line<'a> {
             .ok_or_else(|| self.error(format!("{name}: found \"{text}\", expected broker ids")))
     }
 
-    /// Returns the replicas that a partition has once its reassignment, if any, is complete.
-    fn final_replicas(&self, inventory: &mut Inventory) -> Result<Vec<i32>, ImportError> {
+    fn partition(&self) -> Result<Partition, ImportError> {
+        let index = self.number("Partition")?;
         self.required("Replicas")?;
         // Without the next field, the line may have been cut within the replicas.
         self.field("Isr").ok_or_else(|| self.error("this line ends before \"Isr:\"".to_owned()))?;
-        let (mut replicas, removed) = (self.ids("Replicas")?, self.ids("Removing Replicas")?);
-        if !removed.is_empty() {
-            replicas.retain(|id| !removed.contains(id));
-            inventory.remarks.difference(
-                &self.location,
-                "a reassignment",
-                "the scenario begins after it has completed",
-            );
-        }
-        Ok(replicas)
+
+        let mut final_replicas = self.ids("Replicas")?;
+        let removed = self.ids("Removing Replicas")?;
+        final_replicas.retain(|id| !removed.contains(id));
+        Ok(Partition { index, final_replicas, is_reassigned: !removed.is_empty(), state: self.state()? })
     }
 
     fn state(&self) -> Result<PartitionState, ImportError> {

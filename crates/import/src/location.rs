@@ -42,40 +42,64 @@ pub struct Passage {
     pub start: Location,
     /// The text of the whole file.
     pub file_text: Rc<str>,
+    /// A line at or before the start, from which a search can count instead of from the top of the file.
+    pub known_line: LineStart,
+}
+
+/// The beginning of a line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LineStart {
+    /// Counted from 0.
+    index: usize,
+    /// In bytes.
+    offset: usize,
 }
 
 impl Passage {
     pub fn whole_file(name: &str, text: &str) -> Passage {
-        Passage { start: Location::file(name), file_text: text.into() }
+        Passage { start: Location::file(name), file_text: text.into(), known_line: LineStart::default() }
     }
 
     /// Returns the rest from the first line that has `word` outside a comment. Without one, nothing is skipped.
     pub fn skip_to(&self, word: &str) -> Passage {
-        let mut lines = self.file_text.lines().zip(1..).skip(self.start.line.saturating_sub(1));
-        self.at(lines.find(|(line, _)| has_word(line, word)))
+        let found = self.lines().find(|(line, _)| has_word(line, word));
+        found.map_or_else(|| self.clone(), |(_, start)| self.at(start))
     }
 
-    /// Returns the rest from the line of a text's occurrence, after `skipped` earlier ones outside comments.
-    pub fn skip_to_nth(&self, text: &str, skipped: usize) -> Passage {
-        let lines = self.file_text.lines().zip(1..).skip(self.start.line.saturating_sub(1));
-        let lines = lines.filter(|(line, _)| !line.trim_start().starts_with('#'));
-        self.at(lines.flat_map(|line| line.0.matches(text).map(move |_| line)).nth(skipped))
+    /// Returns a passage for each occurrence of `option` outside comments. It starts at the last line so far that has
+    /// `command`, or else at the option.
+    pub fn commands_with(&self, command: &str, option: &str) -> impl Iterator<Item = Passage> {
+        let mut last_command = None;
+        self.lines().flat_map(move |(line, start)| {
+            if line.contains(command) {
+                last_command = Some(start);
+            }
+            let count = if line.trim_start().starts_with('#') { 0 } else { line.matches(option).count() };
+            std::iter::repeat_n(last_command.unwrap_or(start), count).map(move |line| self.at(line))
+        })
     }
 
     /// Returns the rest after the first line.
     pub fn skip_line(&self) -> Passage {
-        self.at(Some(("", self.start.line + 1)))
+        Passage { start: Location::line(&self.start.file, self.start.line + 1), ..self.clone() }
     }
 
-    /// Returns the rest from the last line with `word` that lies between the start of `outer` and this passage's.
-    pub fn back_to(&self, word: &str, outer: &Passage) -> Passage {
-        let lines = self.file_text.lines().zip(1..=self.start.line).skip(outer.start.line.saturating_sub(1));
-        self.at(lines.filter(|(line, _)| line.contains(word)).last())
+    fn lines(&self) -> impl Iterator<Item = (&str, LineStart)> {
+        let mut next = self.known_line;
+        let lines = self.file_text[next.offset..].split_inclusive('\n').map(move |line| {
+            let start = next;
+            next = LineStart { index: start.index + 1, offset: start.offset + line.len() };
+            (line, start)
+        });
+        lines.skip(self.start.line.saturating_sub(self.known_line.index + 1))
     }
 
-    fn at(&self, found: Option<(&str, usize)>) -> Passage {
-        let start = found.map_or(self.start.clone(), |(_, line)| Location::line(&self.start.file, line));
-        Passage { start, file_text: self.file_text.clone() }
+    fn at(&self, line: LineStart) -> Passage {
+        Passage {
+            start: Location::line(&self.start.file, line.index + 1),
+            file_text: self.file_text.clone(),
+            known_line: line,
+        }
     }
 }
 

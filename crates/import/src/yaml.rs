@@ -171,7 +171,11 @@ impl Node {
 
     /// Returns the rest of the file, to find lines within a text that YAML has folded or unquoted.
     pub fn passage(&self) -> Passage {
-        Passage { start: self.location(), file_text: self.origin.text.clone() }
+        Passage {
+            start: self.location(),
+            file_text: self.origin.text.clone(),
+            known_line: Default::default(),
+        }
     }
 
     /// Returns the text with its variables filled in, and adds a remark for each unset one.

@@ -166,7 +166,8 @@ impl Interpreter<'_> {
         let (list, error) = parse_script(&format!("{text}\n"));
 
         let outer = self.context.clone();
-        self.context.source = Rc::new(ScriptSource { passage, text });
+        let creates = Self::find_creates(&text, &passage);
+        self.context.source = Rc::new(ScriptSource { passage, text, creates });
         if let Some((line, _)) = error {
             // The parser's message may quote a secret.
             let reason = format!(

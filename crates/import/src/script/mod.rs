@@ -136,11 +136,11 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
     let mut interpreter = Interpreter {
         host,
         read_mounted,
-        first_topic: inventory.topics.len(),
+        created_topics: BTreeMap::new(),
         inventory,
         result: Script::default(),
         context: Context {
-            source: Rc::new(ScriptSource { passage, text: String::new() }),
+            source: Rc::new(ScriptSource { passage, ..ScriptSource::default() }),
             ..Context::default()
         },
         start: None,
@@ -185,8 +185,8 @@ struct Interpreter<'a> {
     read_mounted: ReadMounted<'a>,
     /// Receives topics and remarks.
     inventory: &'a mut Inventory,
-    /// The number of topics that other containers have created.
-    first_topic: usize,
+    /// For each name, the indexes in the inventory of the topics that this container has created.
+    created_topics: BTreeMap<String, Vec<usize>>,
     result: Script,
     context: Context,
     start: Option<Start>,
@@ -257,7 +257,7 @@ impl Interpreter<'_> {
     /// Returns the first line of the current script that has a word, or else the script's start.
     fn place_of(&mut self, word: &str) -> Location {
         self.charge_text(self.context.source.text.len() / ITEMS_PER_STEP);
-        let ScriptSource { passage, text } = &*self.context.source;
+        let ScriptSource { passage, text, .. } = &*self.context.source;
         let is_written = self.budget > 0 && (text.is_empty() || text.contains(word));
         if is_written { passage.skip_to(word).start } else { passage.start.clone() }
     }

@@ -84,6 +84,8 @@ pub struct Function {
 pub struct ScriptSource {
     pub passage: Passage,
     pub text: String,
+    /// For each `--create` outside comments, the number of characters up to its end, and the place of its command.
+    pub creates: Vec<(usize, Passage)>,
 }
 
 /// A variable of the shell.

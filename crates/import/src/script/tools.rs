@@ -147,28 +147,42 @@ impl Interpreter<'_> {
             let config = Vec::from_iter(topic.config.iter().map(|it| (it.name.clone(), it.value.clone())));
             (topic.partitions, topic.replication_factor, topic.assignment.clone(), config)
         };
-        self.charge_text(self.inventory.topics.len());
-        let earlier = &self.inventory.topics[self.first_topic..];
-        let contradicts =
-            earlier.iter().any(|known| known.name == topic.name && shape(known) != shape(&topic));
+        let indexes = self.created_topics.get(&topic.name).cloned().unwrap_or_default();
+        self.charge_text(indexes.len());
+        let earlier = Vec::from_iter(indexes.iter().map(|index| &self.inventory.topics[*index]));
+        let contradicts = earlier.iter().any(|known| shape(known) != shape(&topic));
+        let is_repeated = earlier.contains(&&topic);
+
         let is_new = Rc::make_mut(&mut state.created).insert(topic.name.clone());
         if is_new && (contradicts || state.is_conditional) {
             let reason =
                 "a condition decides whether or how this topic is created, and the first way was taken";
             self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
         }
-        if !earlier.contains(&topic) {
+        if !is_repeated {
+            self.created_topics.entry(topic.name.clone()).or_default().push(self.inventory.topics.len());
             self.inventory.topics.push(topic);
         }
     }
 
-    /// Finds the current command by counting `--create`, since YAML may have folded the script's lines.
+    /// Pairs each `--create` of a script with one of its file by counting, since YAML may have folded the lines.
+    pub(super) fn find_creates(script: &str, passage: &Passage) -> Vec<(usize, Passage)> {
+        let mut ends = Vec::new();
+        let mut chars = 0;
+        for line in script.split_inclusive('\n') {
+            let is_comment = line.trim_start().starts_with('#');
+            for piece in line.split_inclusive(CREATE) {
+                chars += piece.chars().count();
+                ends.extend((!is_comment && piece.ends_with(CREATE)).then_some(chars));
+            }
+        }
+        ends.into_iter().zip(passage.commands_with("kafka-topics", CREATE)).collect()
+    }
+
     fn place_of_create(&self) -> Passage {
         let source = &self.context.source;
-        let before: String = source.text.chars().take(self.context.offset).collect();
-        let lines = before.lines().filter(|line| !line.trim_start().starts_with('#'));
-        let earlier = lines.map(|line| line.matches(CREATE).count()).sum();
-        source.passage.skip_to_nth(CREATE, earlier).back_to("kafka-topics", &source.passage)
+        let earlier = source.creates.partition_point(|(end, _)| *end <= self.context.offset);
+        source.creates.get(earlier).map_or(&source.passage, |(_, place)| place).clone()
     }
 
     /// Returns the place of a script that the current command passes to `eval` or to a shell.

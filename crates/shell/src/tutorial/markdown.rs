@@ -103,6 +103,11 @@ impl Part {
 
 /// True if a text has a fenced code block or the definition of a link, and is no script that writes such a text.
 pub fn is_markdown(text: &str) -> bool {
+    // This saves parsing the megabytes that describe a large cluster.
+    if !['`', '~', '['].iter().any(|mark| text.contains(*mark)) {
+        return false;
+    }
+
     let parser = Parser::new(text);
     let definition = parser.reference_definitions().iter().map(|(_, link)| link.span.start).min();
     let fence = parser.into_offset_iter().find(|(event, range)| {
