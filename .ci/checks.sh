@@ -178,6 +178,7 @@ check tests-full 120 "" "PROPTEST_CASES=2000 PROPERTY_DRAWS=300 FULL_SWEEPS=1 $a
 check counts 45 "" "COUNT_DRAWS=1000000..1002000 $all_tests reports_agree_with_the_judge"
 check waits 45 "" "COUNT_DRAWS=2001000..2003000 $all_tests reports_agree_with_the_judge"
 check invariants 45 "" "INVARIANT_DRAWS=2000 $all_tests invariants_agree_with_the_film"
+check audit-grouping 30 "" "AUDIT_DRAWS=0..50 $all_tests drawn_clusters_have_the_same_findings"
 check mutants 90 "" "MUTANTS_SHOWN=20 FULL_SWEEPS=1 $all_tests unrelated"
 check node-kills 90 "" "KILLS=1000 $all_tests kills::"
 check observer 60 "" "OBSERVER_SEEDS=1..1000 cargo test --profile checked --test agreement -- --include-ignored"

@@ -120,7 +120,10 @@ fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn many_topics_get_less_traffic_and_a_weak_one_is_still_found() {
-    let sound = (0..60).map(|index| json!({ "name": format!("t{index}"), "assignment": [[1, 4]] }));
+    // Equal topics would be simulated once.
+    let sound = (0..60).map(|index| {
+        json!({ "name": format!("t{index}"), "assignment": [[1, 4]], "config": { "retention.ms": 7_200_000 + index } })
+    });
     let dir = cluster(sound.chain([json!({ "name": "single", "assignment": [[3]] })]).collect());
     let printed = highwater(dir.path(), "audit shop.json --max-outage 20s --replay kill-broker-3 --print");
     let scenario: Value = serde_json::from_slice(&printed.stdout).unwrap();
