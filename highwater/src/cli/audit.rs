@@ -320,7 +320,7 @@ fn explained_run(
 
 fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
     let audit = sample.audit.clone();
-    let simulated_topics = sample.topic_count();
+    let simulated = sample.size();
     let planned = run_count(args, sample.faults().len());
     let first = sample.file(&audit.faults[0]).map_err(|error| error.to_string())?;
     let jobs = forecast(args, &first, planned)?.admit(args.seeds.threads(), args.seeds.budget)?;
@@ -341,7 +341,7 @@ fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> R
         diagnosis: &diagnosis,
         command: command(args, &audit),
         planned,
-        simulated_topics,
+        simulated,
         skipped: &args.skip,
     };
     match args.reports.json {

@@ -21,7 +21,7 @@ use crate::secrets::Secrets;
 use crate::syntax::nearest;
 use crate::syntax::tree::{self, Tree};
 use crate::text::{self, ReadError};
-use crate::{Implementation, Scenario};
+use crate::{Caveat, Implementation, Scenario};
 
 /// Default help for an invalid `--set`.
 const OVERRIDE_HELP: &str = "use a JSON pointer into the scenario file, and write the value as in the file";
@@ -42,6 +42,9 @@ pub struct ScenarioFile {
     chapter: Arc<Chapter>,
     /// Names of the variants, in file order.
     pub variants: Vec<String>,
+    /// This and `differences` are those of the scenario without a variant.
+    pub defects: Vec<Caveat>,
+    pub differences: Vec<Caveat>,
     /// The permission to run programs, which every scenario of this file inherits. Loading leaves it unset.
     pub program_host: Option<Arc<ProgramHost>>,
     /// Set if the nodes are seen only from outside, as those of Apache Kafka are.
@@ -194,6 +197,8 @@ impl ScenarioFile {
             node_configs: Arc::default(),
             chapter: Arc::default(),
             variants,
+            defects: Vec::new(),
+            differences: Vec::new(),
             program_host: None,
             observed_nodes: None,
         })
@@ -201,7 +206,11 @@ impl ScenarioFile {
 
     fn validate(&mut self) -> Result<(), Diagnostic> {
         format::SCENARIO.check(&self.root)?;
-        self.node_configs = Arc::new(self.finish_with_configs(&self.root, None, Timing::Checked)?.1);
+        let (scenario, node_configs) = self.finish_with_configs(&self.root, None, Timing::Checked)?;
+        self.node_configs = Arc::new(node_configs);
+        self.defects = scenario.defects;
+        self.differences = scenario.differences;
+
         self.variants.iter().try_for_each(|variant| self.build(Some(variant)).map(drop))?;
         self.chapter = Arc::new(self.read_chapter()?);
         Ok(())

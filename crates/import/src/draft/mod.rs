@@ -143,9 +143,6 @@ fn remove_topic_setting(topics: &mut [Topic], index: usize, reason: &str, remark
 }
 
 fn caveats(file: &ScenarioFile) -> Vec<String> {
-    let scenario = file.variant(None).expect("a parsed file is valid without a variant");
-    let defects = scenario.defects.iter().map(|defect| format!("Defect: {defect}."));
-    defects
-        .chain(scenario.differences.iter().map(|difference| format!("Difference: {difference}.")))
-        .collect()
+    let defects = file.defects.iter().map(|defect| format!("Defect: {defect}."));
+    defects.chain(file.differences.iter().map(|difference| format!("Difference: {difference}."))).collect()
 }

@@ -109,7 +109,7 @@ impl Summary<'_> {
             runs: diagnosis.results.runs,
             planned: self.planned,
             topics: audit.scenario.topics.len(),
-            simulated_topics: self.simulated_topics,
+            simulated_topics: self.simulated.topics,
             max_outage_seconds: audit.max_outage.as_secs_f64(),
             faults: audit.faults.iter().map(Fault::name).collect(),
             differences: audit.scenario.differences.iter().map(caveat).collect(),

@@ -34,4 +34,4 @@ pub use measure::{Measurement, Represented};
 pub use plan::{Audit, AuditError, Grouping};
 pub use probes::Probe;
 pub use results::{Effect, Impact, Results, Run, Subject};
-pub use sample::Sample;
+pub use sample::{Sample, SampleSize};

@@ -36,8 +36,8 @@ pub enum AuditError {
     )]
     ClientSetting(String),
     #[error(
-        "error: {name}: the cluster is too large to audit: without equal topics, it still has {} partitions in {}, expected at most {}\n  \
-         = help: audit a part of the topics at a time, or give large topics fewer partitions, such as one for each broker\n  \
+        "error: {name}: the cluster is too large to audit: a run needs at least {} partitions for {} that differ, and the limit is {}\n  \
+         = help: audit a part of the topics at a time, or remove settings such as retention.ms from a copy, since equal topics are simulated once\n  \
          = help: `highwater import` writes your files as a scenario, in which you can edit \"topics\"",
         thousands(*.partitions), counted(*.topics, "topic"), thousands(*.limit)
     )]

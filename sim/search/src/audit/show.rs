@@ -10,6 +10,7 @@ use crate::audit::faults::{CLIENT_TIMEOUTS, Fault};
 use crate::audit::findings::{Diagnosis, Finding};
 use crate::audit::plan::Audit;
 use crate::audit::results::{Impact, Run, Subject};
+use crate::audit::sample::SampleSize;
 
 /// The most findings that the terminal shows in full.
 const MAX_FINDINGS: usize = 20;
@@ -24,8 +25,8 @@ pub struct Summary<'a> {
     pub command: String,
     /// The number of runs that were planned.
     pub planned: u64,
-    /// The number of topics that the first seed has simulated.
-    pub simulated_topics: usize,
+    /// What the first seed has simulated.
+    pub simulated: SampleSize,
     /// The faults and probes that the user has left out.
     pub skipped: &'a [String],
 }
@@ -263,7 +264,7 @@ impl Summary<'_> {
 
     pub fn introduction(&self) -> Vec<String> {
         let Audit { scenario, groups, faults, max_outage, .. } = self.audit;
-        let partitions: i64 = scenario.topics.iter().map(|topic| i64::from(topic.partitions)).sum();
+        let partitions: usize = scenario.topics.iter().map(|topic| topic.partitions as usize).sum();
         let (release, nodes, topics) =
             (scenario.cluster.release, scenario.cluster.nodes.len(), scenario.topics.len());
         let mut lines = vec![
@@ -275,10 +276,11 @@ impl Summary<'_> {
             format!("An outage may last {max_outage}, and {CLIENT_TIMEOUTS} more after a power loss."),
         ];
 
-        let simulated = self.simulated_topics;
-        lines.extend((simulated < topics).then(|| {
-            format!("Equal topics are simulated once: the runs have {simulated} of the {topics} topics.")
-        }));
+        if self.simulated.partitions < partitions {
+            let topics = counted(self.simulated.topics as u64, "topic");
+            let partitions = counted(self.simulated.partitions as u64, "partition");
+            lines.push(format!("Simulated: {topics} with {partitions}. The others are equal to these."));
+        }
         lines
     }
 }

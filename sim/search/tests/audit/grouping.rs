@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use scenario::origin::ScenarioOrigins;
 use scenario::{Duration, ScenarioFile};
-use search::audit::{Audit, Diagnosis, Grouping, Probe, Results, Sample, Subject};
+use search::audit::{Audit, Diagnosis, Grouping, Probe, Results, Sample, SampleSize, Subject};
 use serde_json::{Map, Value, json};
 use sim::runner::RunOptions;
 use xxhash_rust::xxh3::xxh3_64;
@@ -168,7 +168,7 @@ fn drawn_clusters_have_the_same_findings_without_grouping() {
     for draw in first.parse::<u64>().unwrap()..end.parse().unwrap() {
         let document = ClusterGenerator(draw).document();
         let topics = document["topics"].as_array().unwrap().len();
-        let simulated = sample(&document).topic_count();
+        let simulated = sample(&document).size().topics;
         left_out += topics - simulated;
 
         let grouped = findings(&document, Grouping::On);
@@ -207,7 +207,7 @@ fn the_runs_of_2000_equal_topics_are_those_of_20() {
     let definition = json!({ "partitions": 12, "replication_factor": 2, "config": { "unclean.leader.election.enable": true } });
     let [few, many] = [20, 2000].map(|count| {
         let sample = sample(&with_topics(cluster("abc", None), count, definition.clone()));
-        assert_eq!(sample.topic_count(), 1);
+        assert_eq!(sample.size().topics, 1);
         Vec::from_iter(
             sample.faults().iter().map(|index| sample.file(&sample.audit.faults[*index]).unwrap().text),
         )
@@ -229,12 +229,23 @@ fn an_unlucky_placement_is_simulated_unless_racks_prevent_it() {
 
 #[test]
 fn only_unequal_topics_count_towards_the_limit() {
-    let check = |document: &Value| Sample::checked(audit(&parse(document), Grouping::On), SEED).err();
+    let check = |document: &Value| Sample::checked(audit(&parse(document), Grouping::On), SEED);
     let mut document =
-        with_topics(cluster("abc", None), 20, json!({ "partitions": 3000, "replication_factor": 3 }));
-    assert!(check(&document).is_none());
+        with_topics(cluster("abc", None), 110, json!({ "partitions": 9000, "replication_factor": 3 }));
+    assert_eq!(check(&document).unwrap().size(), SampleSize { topics: 1, partitions: 100 });
 
-    document["topics"][7]["partitions"] = json!(8000);
-    let refusal = check(&document).unwrap().to_string();
-    assert!(refusal.contains("11,000 partitions in 2 topics") && refusal.contains("help:"), "{refusal}");
+    (0..110_usize)
+        .for_each(|index| document["topics"][index]["config"] = json!({ "retention.ms": 1000 + index }));
+    let refusal = check(&document).err().unwrap().to_string();
+    assert!(refusal.contains("11,000 partitions for 110 topics") && refusal.contains("help:"), "{refusal}");
+}
+
+#[test]
+fn a_large_topic_keeps_its_only_weak_partition() {
+    let mut assignment = vec![[1, 3]; 500];
+    assignment[400] = [1, 2];
+    let sample = sample(&with_topics(cluster("aab", Some("rack")), 1, json!({ "assignment": assignment })));
+
+    let topics = sample.file(&sample.audit.faults[0]).unwrap().variant(None).unwrap().topics;
+    assert_eq!(topics[0].assignment.as_ref().unwrap()[99..], [[1, 3], [1, 2]]);
 }

@@ -24,11 +24,12 @@ use crate::audit::faults::Fault;
 use crate::audit::measure::{Measurement, Represented, measure};
 use crate::audit::plan::{Audit, AuditError, Grouping};
 use crate::audit::results::Subject;
+use crate::audit::settings::is_internal;
 use exposure::{Brokers, Domain};
-use placement::Placements;
+use placement::{ALWAYS_SIMULATED, Placements};
 
 /// The most partitions of a run. An audit of three nodes then takes minutes, and that of a dozen an hour.
-const MAX_PARTITIONS: u64 = 10_000;
+const MAX_PARTITIONS: usize = 10_000;
 
 /// The part of an audit's cluster that the runs of one seed simulate. It does not depend on `--skip`, which the command
 /// that replays a run leaves out.
@@ -56,10 +57,12 @@ impl Sample {
     pub fn checked(audit: Arc<Audit>, seed: u64) -> Result<Sample, AuditError> {
         // Each class needs a topic, and placing the partitions of many huge ones would take long.
         let classes = class::classes(&audit);
-        check_size(&audit, classes.iter().map(|class| &audit.scenario.topics[class[0]]))?;
+        let fewest =
+            |class: &Vec<usize>| ALWAYS_SIMULATED.min(audit.scenario.topics[class[0]].partitions as usize);
+        SampleSize { topics: classes.len(), partitions: classes.iter().map(fewest).sum() }.check(&audit)?;
 
         let sample = Sample::of_classes(audit, &classes, seed);
-        check_size(&sample.audit, sample.topics.values())?;
+        sample.size().check(&sample.audit)?;
         Ok(sample)
     }
 
@@ -89,8 +92,10 @@ impl Sample {
     /// Chooses the representatives among the topics of one class.
     fn add_class(&mut self, class: &[usize], brokers: &Brokers) {
         let scenario = &self.audit.scenario;
-        if let [only] = class {
-            self.topics.insert(*only, scenario.topics[*only].clone());
+        let first = &scenario.topics[class[0]];
+        // Nothing can be left out, so the controller may place it. Brokers rely on the size of an internal topic.
+        if class.len() == 1 && (first.partitions as usize <= ALWAYS_SIMULATED || is_internal(&first.name)) {
+            self.topics.insert(class[0], first.clone());
             return;
         }
 
@@ -109,8 +114,12 @@ impl Sample {
 
         for position in simulated {
             let index = class[position];
-            let assignment = Some(placements.assignment(position));
-            self.topics.insert(index, Topic { assignment, ..scenario.topics[index].clone() });
+            let assignment = placements.assignment(position);
+            let partitions = assignment.len() as i32;
+            self.topics.insert(
+                index,
+                Topic { partitions, assignment: Some(assignment), ..scenario.topics[index].clone() },
+            );
             self.representatives.values_mut().for_each(|representatives| representatives[index] = index);
         }
     }
@@ -131,9 +140,11 @@ impl Sample {
         }
     }
 
-    /// Returns the number of simulated topics.
-    pub fn topic_count(&self) -> usize {
-        self.topics.len()
+    pub fn size(&self) -> SampleSize {
+        SampleSize {
+            topics: self.topics.len(),
+            partitions: self.topics.values().map(|topic| topic.partitions as usize).sum(),
+        }
     }
 
     /// Returns the indexes of the faults that need a run of their own. They are the same for every seed.
@@ -148,8 +159,11 @@ impl Sample {
     /// Returns the file that runs one fault on the cluster.
     pub fn file(&self, fault: &Fault) -> Result<ScenarioFile, LoadError> {
         if let Fault::UncleanElection(name) = fault {
-            let topic = self.audit.topic(name).expect("the fault is that of a declared topic");
-            return self.audit.file(fault, vec![topic.clone()], &BTreeMap::new());
+            let mut topic = self.audit.topic(name).expect("the fault is that of a declared topic").clone();
+            // The fault aims at the first partition.
+            topic.partitions = topic.partitions.min(ALWAYS_SIMULATED as i32);
+            topic.assignment.iter_mut().for_each(|assignment| assignment.truncate(ALWAYS_SIMULATED));
+            return self.audit.file(fault, vec![topic], &BTreeMap::new());
         }
 
         let representatives = self.representatives_under(fault);
@@ -213,16 +227,24 @@ fn represent(topics: &[usize], representatives: &[usize]) -> Vec<usize> {
     all
 }
 
-fn check_size<'a>(audit: &Audit, topics: impl Iterator<Item = &'a Topic> + Clone) -> Result<(), AuditError> {
-    let partitions: u64 = topics.clone().map(|topic| topic.partitions as u64).sum();
-    if partitions <= MAX_PARTITIONS {
-        return Ok(());
-    }
+/// How much of a cluster is simulated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SampleSize {
+    pub topics: usize,
+    pub partitions: usize,
+}
 
-    Err(AuditError::TooLarge {
-        name: audit.scenario.name.clone(),
-        topics: topics.count() as u64,
-        partitions,
-        limit: MAX_PARTITIONS,
-    })
+impl SampleSize {
+    fn check(self, audit: &Audit) -> Result<(), AuditError> {
+        if self.partitions <= MAX_PARTITIONS {
+            return Ok(());
+        }
+
+        Err(AuditError::TooLarge {
+            name: audit.scenario.name.clone(),
+            topics: self.topics as u64,
+            partitions: self.partitions as u64,
+            limit: MAX_PARTITIONS as u64,
+        })
+    }
 }

@@ -4,7 +4,7 @@
 //! get two replicas in a zone, and simulating any other would pass the cluster. So each topic gets an assignment from
 //! the controller's own algorithm, and is then treated as if the user had assigned it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::controller::placement::{UsableBroker, place};
 use scenario::{Cluster, Scenario, Topic};
@@ -13,6 +13,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The partitions of a class that are placed, after which further topics repeat the assignments. So many miss a placement
 /// that one partition in 500 gets with a probability below 1 %.
 const MAX_DRAWN_PARTITIONS: usize = 2_400;
+
+/// A topic has this many partitions simulated in any case, and further ones only if no earlier one has their replicas.
+pub const ALWAYS_SIMULATED: usize = 100;
 
 /// The assignments of the first topics of a class. Later topics have the same in turn.
 #[derive(Default)]
@@ -48,9 +51,13 @@ impl Placements {
         self.topics.push(partitions.collect());
     }
 
-    /// Returns the replicas of each partition of the topic at a position in the class.
+    /// Returns the replicas of each simulated partition of the topic at a position in the class.
     pub fn assignment(&self, position: usize) -> Vec<Vec<i32>> {
-        self.topics[position % self.topics.len()].iter().map(|list| self.lists[*list].clone()).collect()
+        let mut known = BTreeSet::new();
+        let partitions = self.topics[position % self.topics.len()].iter().enumerate();
+        let simulated =
+            partitions.filter(|(partition, list)| known.insert(**list) || *partition < ALWAYS_SIMULATED);
+        simulated.map(|(_, list)| self.lists[*list].clone()).collect()
     }
 }
 
@@ -66,7 +73,8 @@ fn draw(cluster: &Cluster, topic: &Topic, seed: u64) -> Vec<Vec<i32>> {
         state = xxh3_64_with_seed(topic.name.as_bytes(), state);
         (state % bound as u64) as usize
     };
-    let placed = place(topic.partitions as usize, topic.replication_factor.into(), &brokers, &mut random);
+    let partitions = MAX_DRAWN_PARTITIONS.min(topic.partitions as usize);
+    let placed = place(partitions, topic.replication_factor.into(), &brokers, &mut random);
     placed
         .expect("a valid topic has no more replicas than there are brokers")
         .iter()
