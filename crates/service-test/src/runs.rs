@@ -21,15 +21,18 @@ use wire::sans_io::Nanos;
 use world::ObservedNodes;
 
 use crate::faults::FaultKind;
-use crate::faults::episode::{Episode, Fault};
+use crate::faults::episode::Episode;
+use crate::faults::fault::Fault;
 use crate::planner::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::setup::Setup;
+use crate::setup::targets::calls_at;
 
 /// The number of runs that can be in progress at once. A run's plan depends only on those that are this far before it, and
 /// so not on `--jobs`.
 pub const WINDOW: u64 = 16;
 /// The time after `--budget` in which the last failure is still shrunk, in seconds. No later seed depends on the result.
 const SHRINKING_GRACE: f64 = 20.0;
+const FIRST_INPUT_MARGIN: f64 = 0.1;
 
 /// Runs scenarios. Several threads may share it.
 pub struct Executor {
@@ -152,6 +155,13 @@ impl Run {
         self.census.iter().filter(|calls| self.setup.options.workers().any(|name| *name == calls.client))
     }
 
+    /// Returns the calls of a run without faults, except those with which the program starts.
+    pub fn calls_with_input(&self) -> Vec<CensusEntry> {
+        // The step that waits for the first input ends a moment after it.
+        let start = self.work().start - FIRST_INPUT_MARGIN;
+        calls_at(self.own_calls(), |at| at >= start)
+    }
+
     pub fn crashes(&self) -> impl Iterator<Item = &Crash> {
         self.result.report.programs.values().flat_map(|program| &program.crashes)
     }
@@ -231,9 +241,8 @@ impl Run {
                 previous.seconds.end = start;
             }
             let is_reached = steps.get(first + script.preamble).is_some_and(|step| step.held.is_some());
-            let has_fired = |triggers: &Vec<usize>| {
-                is_reached && triggers.is_empty()
-                    || triggers.iter().any(|position| self.has_hit(first + position))
+            let has_fired = |trigger: &Option<usize>| {
+                trigger.map_or(is_reached, |position| self.has_hit(first + position))
             };
             outcomes.push(EpisodeOutcome {
                 fired: script.triggers.iter().map(has_fired).collect(),
@@ -277,7 +286,7 @@ impl Run {
         let faults = self.episodes.iter().flat_map(|episode| episode.script(&self.setup).steps);
         let steps = self.setup.opening_steps().into_iter().chain(faults).zip(&self.result.report.steps);
         // The wait for the end of a long outage needs no input.
-        let waits = steps.filter(|(step, _)| step.get("expect").is_some_and(|it| it.get("starts").is_none()));
+        let waits = steps.filter(|(step, _)| step.get("expect").is_some_and(|it| it.get("reacts").is_none()));
         waits.map(|(_, report)| report.at_seconds).fold(0.0, f64::max)
     }
 }

@@ -1,14 +1,21 @@
-//! The faults of a test as data: their kinds, the points at which they aim, and the episodes that combine them.
+//! The faults of a test as data: the [`table`] of targets and outcomes, its names, and the episodes that combine faults.
 
 pub mod episode;
+pub mod errors;
+pub mod fault;
+pub mod outcome;
 pub mod point;
+pub mod table;
+pub mod target;
 
 use strum::{EnumMessage, VariantArray};
 
 /// The longest time without input in [`FaultKind::IdleInput`].
-pub const MAX_IDLE_SECONDS: u64 = 20;
+pub const MAX_IDLE_SECONDS: u32 = 20;
 
-/// A kind of fault. The first seeds take the named kinds in this order, so those that find the most bugs come first.
+/// A name that selects rows of the table.
+///
+/// The first seeds take the named kinds in this order, so those that find the most bugs come first.
 /// The search aims the others, from [`FaultKind::KillAtWrite`] on, at the points of the program.
 #[derive(
     Clone,
@@ -25,21 +32,21 @@ pub const MAX_IDLE_SECONDS: u64 = 20;
 )]
 #[strum(serialize_all = "kebab-case")]
 pub enum FaultKind {
-    /// Each dependency is killed, and stays down for 6 s
+    /// A dependency is killed, and stays down for 6 s
     DependencyKill,
     /// The program is killed after its database has applied a commit
     KillAfterDbCommit,
-    /// The program cannot reach a dependency for 7 s, and then is killed
+    /// A dependency is silent, and then the program is killed
     KillInDbOutage,
     /// The database applies a commit, and its response is lost
     LostDbAck,
-    /// Writes fail for 7 s, and then the program is killed
+    /// Writes fail, and then the program is killed
     KillInOutage,
     /// The program is killed right after it has answered an HTTP request
     KillAfterResponse,
-    /// A stub answers with 503 for 7 s; every second time, the program is then killed
+    /// Calls get 429 or a 5xx status, or lose their connection; a kill may follow
     StubError,
-    /// A stub is slow for 7 s, and then the program is killed; or one response takes 35 s
+    /// Calls are answered late or never; a kill may follow
     SlowStub,
     /// A stub handles a call, and its response is lost
     LostStubResponse,
@@ -93,8 +100,16 @@ pub enum FaultKind {
     IdleInput,
     /// A commit reaches the database 2 s late, after later ones
     LateDbCommit,
-    /// A dependency or a stub is down for 6 minutes, or until the program has exited twice
+    /// A topic, dependency or stub fails until the program gives up, for up to 6 minutes
     LongOutage,
+    /// A write to PostgreSQL meets a deadlock or a serialization failure
+    DbError,
+    /// The input is written in transactions, so its offsets have gaps
+    OffsetGaps,
+    /// The input has a message without a value; fails only if you name it
+    Tombstone,
+    /// A second instance joins and leaves; fails only if you name it
+    SecondInstance,
     /// Search: the program is killed just before or after a write to a file or to its output
     KillAtWrite,
     /// Search: the program is killed just before or after a request
@@ -133,7 +148,7 @@ impl FaultKind {
         self.get_documentation().expect("each kind has a doc comment")
     }
 
-    /// Returns true if the kind has steps of its own, and false if the search aims it.
+    /// Returns true if the gate has the kind, and false if the search aims it at points.
     pub fn is_named(self) -> bool {
         self < FaultKind::KillAtWrite
     }

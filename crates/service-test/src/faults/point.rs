@@ -2,11 +2,13 @@
 
 use std::fmt;
 
-use serde_json::{Value, json};
 use wire::{ApiKey, ErrorCode};
 use world::intercept::{self, Api};
 
-use crate::faults::FaultKind;
+use super::FaultKind;
+use super::errors::{REJECTIONS, REJOIN, error_named, is_fair};
+use super::outcome::Outcome;
+use super::table::rows_at;
 
 /// A kind of request or write of a program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,82 +22,7 @@ pub struct Point {
     pub topic: Option<String>,
 }
 
-/// A fault that can be injected at a point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outcome {
-    LostRequest,
-    LostResponse,
-    /// The request is late, but within the usual timeouts.
-    Delay,
-    /// The response is so late that the client gives up on it.
-    Timeout,
-    Error(ErrorCode),
-    /// An HTTP request gets the status 503.
-    Unavailable,
-    KillBefore,
-    KillAfter,
-    /// The program gets SIGTERM.
-    Stop,
-    Pause,
-    /// The broker dies, and returns after a failover.
-    BrokerKillBefore,
-    BrokerKillAfter,
-    /// The broker dies, and the program must catch up without it.
-    BrokerDown,
-}
-
-/// The errors that report a passing state of the cluster, after which the same request can succeed.
-const RETRIABLE: [ErrorCode; 20] = [
-    ErrorCode::NOT_LEADER_OR_FOLLOWER,
-    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-    ErrorCode::UNKNOWN_TOPIC_ID,
-    ErrorCode::KAFKA_STORAGE_ERROR,
-    ErrorCode::NOT_ENOUGH_REPLICAS,
-    ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-    ErrorCode::REQUEST_TIMED_OUT,
-    ErrorCode::REPLICA_NOT_AVAILABLE,
-    ErrorCode::UNKNOWN_LEADER_EPOCH,
-    ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
-    ErrorCode::INVALID_FETCH_SESSION_EPOCH,
-    ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR,
-    ErrorCode::OFFSET_NOT_AVAILABLE,
-    ErrorCode::LEADER_NOT_AVAILABLE,
-    ErrorCode::LISTENER_NOT_FOUND,
-    ErrorCode::NOT_COORDINATOR,
-    ErrorCode::COORDINATOR_NOT_AVAILABLE,
-    ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-    ErrorCode::CONCURRENT_TRANSACTIONS,
-    ErrorCode::UNSTABLE_OFFSET_COMMIT,
-];
-
-/// The errors after which a member joins its group again. A commit that gets one has failed for good.
-const REJOIN: [ErrorCode; 5] = [
-    ErrorCode::REBALANCE_IN_PROGRESS,
-    ErrorCode::ILLEGAL_GENERATION,
-    ErrorCode::UNKNOWN_MEMBER_ID,
-    ErrorCode::FENCED_MEMBER_EPOCH,
-    ErrorCode::STALE_MEMBER_EPOCH,
-];
-
-/// The errors that are not retriable, and that a correct request can get at any time.
-///
-/// All errors in none of these lists blame the request, such as MESSAGE_TOO_LARGE, or report something that has not
-/// happened, such as OFFSET_OUT_OF_RANGE or PRODUCER_FENCED. A program that believed them would be failed unfairly.
-const REJECTIONS: [ErrorCode; 6] = [
-    ErrorCode::UNKNOWN_SERVER_ERROR,
-    ErrorCode::TRANSACTION_ABORTABLE,
-    ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-    ErrorCode::GROUP_AUTHORIZATION_FAILED,
-    ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-    ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-];
-
 impl Point {
-    /// Returns true for a write to a file or to standard output, which has no response.
-    pub fn is_local(&self) -> bool {
-        self.api.is_write()
-    }
-
     pub fn is_commit(&self) -> bool {
         use ApiKey::{EndTxn, OffsetCommit, ShareAcknowledge, TxnOffsetCommit};
         matches!(
@@ -118,32 +45,25 @@ impl Point {
 
     /// Returns the outcomes to try. `errors` are those that Kafka can return to the program's requests.
     pub fn outcomes(&self, errors: impl Iterator<Item = ErrorCode>) -> Vec<Outcome> {
-        use Outcome::*;
-        let mut outcomes = vec![KillAfter, KillBefore];
-        if self.is_local() {
-            return outcomes;
-        }
-        outcomes.extend([LostResponse, LostRequest, Delay, Timeout, Stop, Pause]);
-        match self.api {
-            Api::Kafka(_) => outcomes.extend([BrokerKillBefore, BrokerKillAfter, BrokerDown]),
-            Api::HttpRequest => outcomes.push(Unavailable),
-            _ => {}
-        }
-
-        outcomes.extend(errors.filter(is_fair).map(Error));
-        outcomes
+        rows_at(self.api).map(|row| row.outcome).chain(errors.filter(is_fair).map(Outcome::Error)).collect()
     }
 
-    /// Returns the conditions of an intercept.
-    pub fn conditions(&self) -> Value {
-        let mut conditions = json!({ "api": self.api.name(), "from": self.from });
-        if let Some(to) = &self.to {
-            conditions["to"] = to.as_str().into();
+    /// Returns the name by which users select an outcome here.
+    pub fn kind_of(&self, outcome: Outcome) -> FaultKind {
+        match outcome {
+            Outcome::Error(code)
+                if REJECTIONS.contains(&code) || REJOIN.contains(&code) && self.is_commit() =>
+            {
+                FaultKind::RejectedRequest
+            }
+            Outcome::Error(_) => FaultKind::RequestError,
+            _ => {
+                rows_at(self.api)
+                    .find(|row| row.outcome == outcome)
+                    .expect("it is an outcome of the point")
+                    .kind
+            }
         }
-        if let Some(topic) = &self.topic {
-            conditions["topic"] = topic.as_str().into();
-        }
-        conditions
     }
 }
 
@@ -189,72 +109,10 @@ pub fn api_named(name: &str) -> Option<Api> {
     kafka.chain(Api::BETWEEN_PROGRAMS).chain(Api::WRITES).find(|api| api.name() == name)
 }
 
-/// Returns an error that the search can inject.
-pub fn error_named(name: &str) -> Option<ErrorCode> {
-    intercept::all_errors().filter(is_fair).find(|code| code.name() == name)
-}
-
-fn is_fair(code: &ErrorCode) -> bool {
-    RETRIABLE.contains(code) || REJOIN.contains(code) || REJECTIONS.contains(code)
-}
-
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.api)?;
         self.to.as_ref().or(self.topic.as_ref()).map_or(Ok(()), |place| write!(f, " to {place}"))
-    }
-}
-
-impl Outcome {
-    pub fn kind(self, point: &Point) -> FaultKind {
-        use Outcome::*;
-        match self {
-            LostRequest => FaultKind::LostRequest,
-            LostResponse => FaultKind::LostResponse,
-            Delay | Timeout => FaultKind::SlowRequest,
-            Error(code) if REJECTIONS.contains(&code) || REJOIN.contains(&code) && point.is_commit() => {
-                FaultKind::RejectedRequest
-            }
-            Error(_) | Unavailable => FaultKind::RequestError,
-            KillBefore | KillAfter if point.is_local() => FaultKind::KillAtWrite,
-            KillBefore | KillAfter => FaultKind::KillAtRequest,
-            Stop => FaultKind::StopAtRequest,
-            Pause => FaultKind::PauseAtRequest,
-            BrokerKillBefore | BrokerKillAfter => FaultKind::BrokerKillAtRequest,
-            BrokerDown => FaultKind::BrokerDown,
-        }
-    }
-
-    /// Returns true if the retries of a request can have this outcome too.
-    pub fn can_repeat(self) -> bool {
-        match self {
-            Outcome::LostRequest | Outcome::LostResponse | Outcome::Delay | Outcome::Unavailable => true,
-            Outcome::Error(code) => RETRIABLE.contains(&code),
-            _ => false,
-        }
-    }
-
-    pub fn kills_broker(self) -> bool {
-        matches!(self, Outcome::BrokerKillBefore | Outcome::BrokerKillAfter | Outcome::BrokerDown)
-    }
-
-    pub fn describe(self, point: &Point) -> String {
-        use Outcome::*;
-        match self {
-            LostRequest => format!("{point} is lost"),
-            LostResponse => format!("the response to {point} is lost"),
-            Delay => format!("{point} is slow"),
-            Timeout => format!("the response to {point} is very late"),
-            Error(code) => format!("{point} gets {code}"),
-            Unavailable => format!("{point} gets 503"),
-            KillBefore => format!("{} is killed just before {point}", point.from),
-            KillAfter => format!("{} is killed just after {point}", point.from),
-            Stop => format!("{} gets SIGTERM at {point}", point.from),
-            Pause => format!("{} is paused at {point}", point.from),
-            BrokerKillBefore => format!("the broker dies just before {point}"),
-            BrokerKillAfter => format!("the broker dies just after {point}"),
-            BrokerDown => format!("the broker dies at {point} and stays down"),
-        }
     }
 }
 
@@ -283,7 +141,7 @@ mod tests {
         let mut errors = commit.outcomes(possible.into_iter());
         errors.retain(|outcome| matches!(outcome, Outcome::Error(_)));
         assert_eq!(errors, [Outcome::Error(ErrorCode::ILLEGAL_GENERATION)]);
-        assert_eq!(errors[0].kind(&commit), FaultKind::RejectedRequest);
-        assert_eq!(errors[0].kind(&heartbeat), FaultKind::RequestError);
+        assert_eq!(commit.kind_of(errors[0]), FaultKind::RejectedRequest);
+        assert_eq!(heartbeat.kind_of(errors[0]), FaultKind::RequestError);
     }
 }

@@ -11,7 +11,7 @@ use super::diagnosis::{self, DiagnosisPattern};
 use super::pattern::{self, FaultPattern};
 use super::wording::is_released_quote;
 use super::{CANNOT_RUN, Finding, NOT_RECOVERED};
-use crate::faults::episode::Fault;
+use crate::faults::fault::Fault;
 
 /// The end of the name of the file, which begins like that of the options file.
 pub const FILE_SUFFIX: &str = "-accepted.json";
@@ -109,7 +109,7 @@ mod tests {
     use crate::faults::FaultKind;
 
     fn finding(name: &str, mistake: &str, kind: FaultKind) -> Finding {
-        let faults = vec![Fault::Named(kind, 0)];
+        let faults = vec![crate::setup::tests::setup("--from a --to b").unwrap().named_fault(kind, 0)];
         Finding { name: name.to_owned(), mistake: Some(mistake.to_owned()), faults, ..Finding::default() }
     }
 

@@ -16,7 +16,7 @@ use scenario::Checker;
 use search::sweep::failure_id::FailureId;
 use search::sweep::summary::failure_reason;
 
-use crate::faults::episode::Fault;
+use crate::faults::fault::Fault;
 use crate::runs::Run;
 use entry::Entry;
 

@@ -6,8 +6,10 @@ use wire::ErrorCode;
 use world::intercept::Api;
 
 use crate::faults::FaultKind;
-use crate::faults::episode::Fault;
-use crate::faults::point::{self, Outcome};
+use crate::faults::errors::error_named;
+use crate::faults::fault::Fault;
+use crate::faults::outcome::Outcome;
+use crate::faults::point;
 
 /// A fault matches if it has all properties of one alternative.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
@@ -23,7 +25,8 @@ enum Property {
 
 impl FaultPattern {
     pub fn matches(&self, fault: &Fault) -> bool {
-        let own = properties(fault);
+        let mut own = properties(fault);
+        own.extend(fault.resembles().iter().copied().map(Property::Kind));
         self.0.iter().any(|alternative| alternative.iter().all(|property| own.contains(property)))
     }
 }
@@ -40,9 +43,9 @@ pub fn describe(fault: &Fault) -> String {
 
 fn properties(fault: &Fault) -> Vec<Property> {
     let mut all = vec![Property::Kind(fault.kind())];
-    if let Some(aim) = fault.aim() {
-        all.push(Property::Api(aim.point.api));
-        if let Outcome::Error(code) = aim.outcome {
+    if let Some(point) = fault.point() {
+        all.push(Property::Api(point.api));
+        if let Outcome::Error(code) = fault.outcome {
             all.push(Property::Error(code));
         }
     }
@@ -65,7 +68,7 @@ impl FromStr for Property {
         let kind = word.parse().ok().map(Property::Kind);
         let known = kind
             .or_else(|| point::api_named(word).map(Property::Api))
-            .or_else(|| point::error_named(word).map(Property::Error));
+            .or_else(|| error_named(word).map(Property::Error));
         known.ok_or_else(|| {
             format!("found {word:?} in \"faults\", expected a kind such as lost-ack, an API or an error of the search")
         })
@@ -77,7 +80,6 @@ mod tests {
     use wire::ApiKey;
 
     use super::*;
-    use crate::faults::episode::{Aim, Extent};
     use crate::faults::point::Point;
 
     fn matches(text: &str, fault: &Fault) -> bool {
@@ -89,7 +91,7 @@ mod tests {
         let point =
             Point { api: Api::Kafka(ApiKey::OffsetFetch), from: "a".to_owned(), to: None, topic: None };
         let outcome = Outcome::Error(ErrorCode::NOT_COORDINATOR);
-        let fault = Fault::Aimed(Aim { point, outcome, skip: 0, extent: Extent::Times(1), wait: 1.0 });
+        let fault = Fault::at(point, outcome);
         assert_eq!(describe(&fault), "request-error:OffsetFetch:NOT_COORDINATOR");
 
         for text in [&describe(&fault), "OffsetFetch", "NOT_COORDINATOR:request-error", "pause|OffsetFetch"] {

@@ -11,6 +11,7 @@ use super::part::{Draft, Part, Sink};
 use super::server_url::ServerUrl;
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
+use crate::faults::outcome::Outcome;
 
 /// The time for which a killed dependency stays down. It outlasts an automatic commit, which comes every 5 s by default.
 pub const DOWN_SECONDS: u32 = 6;
@@ -118,7 +119,10 @@ impl Dependencies {
         let names: Vec<&str> = commands.map(|command| command.name.as_str()).collect();
         let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
         let was_killed = has(FaultKind::DependencyKill)
-            || has(FaultKind::LongOutage)
+            || episodes
+                .iter()
+                .flat_map(|episode| &episode.faults)
+                .any(|fault| fault.outcome == Outcome::Down)
             || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
         (was_killed && !names.is_empty()).then(|| {
             format!(

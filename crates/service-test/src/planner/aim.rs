@@ -6,9 +6,11 @@ use super::Planner;
 use super::cost::Combination;
 use super::sites::{Known, Site, can_go_on};
 use crate::faults::FaultKind;
-use crate::faults::episode::Extent::{self, Seconds, Times};
-use crate::faults::episode::{Aim, Episode, Fault, TIMEOUT_SECONDS};
-use crate::faults::point::{Outcome, Point};
+use crate::faults::episode::Episode;
+use crate::faults::fault::Extent::{self, Seconds, Times};
+use crate::faults::fault::{Fault, TIMEOUT_SECONDS};
+use crate::faults::outcome::Outcome;
+use crate::faults::point::Point;
 use crate::setup::setting::pick;
 
 /// The named faults that can happen while an aimed fault lasts. Each makes the program send other requests than usual.
@@ -20,8 +22,6 @@ const OVERLAPPING: [FaultKind; 6] = [
     FaultKind::BrokerKill,
     FaultKind::IdleInput,
 ];
-/// The number of forms among which an overlapping fault is drawn. It is a multiple of each kind's own number.
-const FORMS: u64 = 6;
 /// The chance, in quarters, that a named fault overlaps a lasting one. It is higher in a recovery, which is tested less.
 const OVERLAP_QUARTERS: u64 = 2;
 const OVERLAP_QUARTERS_IN_RECOVERY: u64 = 3;
@@ -89,7 +89,7 @@ impl Planner {
         let site = choose_site(&sites, self.tries.contains(&combination), rng).clone();
         let aim = self.draw_aim(&combination, &site, slot, rng);
         let lasts = matches!(aim.extent, Seconds(_)) || aim.outcome.kills_broker();
-        let faults = site.cause.into_iter().chain([Fault::Aimed(aim)]).collect();
+        let faults = site.cause.into_iter().chain([aim]).collect();
         let mut episode = Episode::new(faults, site.is_at_start, slot.stream);
         let quarters = if episode.faults.len() > 1 { OVERLAP_QUARTERS_IN_RECOVERY } else { OVERLAP_QUARTERS };
         if lasts && rng.below(4) < quarters {
@@ -115,7 +115,7 @@ impl Planner {
         combinations
     }
 
-    fn draw_aim(&self, combination: &Combination, site: &Site, slot: Slot, rng: &mut SimRng) -> Aim {
+    fn draw_aim(&self, combination: &Combination, site: &Site, slot: Slot, rng: &mut SimRng) -> Fault {
         let Combination { point, outcome, repeats } = combination.clone();
         let mut extents = match outcome {
             Outcome::Timeout => TIMEOUTS.to_vec(),
@@ -131,12 +131,12 @@ impl Planner {
             // A program without input that ends at its first write would leave nothing to check.
             skip = skip.max(1);
         }
-        Aim { point, outcome, skip, extent, wait: site.wait }
+        Fault { skip: skip as u32, extent, wait: site.wait, ..Fault::at(point, outcome) }
     }
 
     /// Adds a named fault to the end of an episode. Returns false if none fits.
     pub(super) fn overlap(&self, episode: &mut Episode, rng: &mut SimRng) -> bool {
-        let kills_broker = episode.faults.iter().filter_map(Fault::aim).any(|aim| aim.outcome.kills_broker());
+        let kills_broker = episode.faults.iter().any(|fault| fault.outcome.kills_broker());
         let fits = |kind: &FaultKind| {
             self.setup.observed.kinds.contains(kind) && !(kills_broker && kind.stops_broker())
         };
@@ -145,13 +145,17 @@ impl Planner {
             return false;
         }
 
-        let cause = episode.faults.iter().filter_map(repetition).find(|fault| all.contains(&fault.kind()));
-        let fault =
-            cause.filter(|_| rng.below(OTHER_OVERLAP_ONE_IN) > 0).unwrap_or_else(|| match pick(rng, &all) {
-                // Its even forms need the start of a run.
-                FaultKind::Rebalance => Fault::Named(FaultKind::Rebalance, 1),
-                kind => Fault::Named(kind, rng.below(FORMS)),
-            });
+        let mut repetitions = episode.faults.iter().filter_map(|fault| Some((fault, repetition(fault)?)));
+        let cause = repetitions.find(|(_, kind)| all.contains(kind));
+        let fault = match cause.filter(|_| rng.below(OTHER_OVERLAP_ONE_IN) > 0) {
+            Some((fault, kind)) if fault.kind == kind => fault.clone(),
+            Some((_, kind)) => self.setup.named_fault(kind, 0),
+            None => {
+                let mut faults = self.setup.faults_of(pick(rng, &all));
+                faults.retain(|fault| !fault.begins_at_start());
+                pick(rng, &faults)
+            }
+        };
         episode.faults.push(fault);
         true
     }
@@ -163,7 +167,7 @@ impl Slot {
     }
 
     fn admits_aim(&self, site: &Site, combination: &Combination) -> bool {
-        let kind = combination.outcome.kind(&combination.point);
+        let kind = combination.point.kind_of(combination.outcome);
         // The steps of a named fault rely on knowing which brokers are running.
         let stops_broker = site.cause.iter().any(|fault| fault.kind().stops_broker());
         self.admits(&site.cause, site.is_at_start)
@@ -173,12 +177,12 @@ impl Slot {
     }
 }
 
-/// Returns a fault that can overlap another, and that brings about the same recovery as this one.
-fn repetition(fault: &Fault) -> Option<Fault> {
+/// Returns a kind of fault that can overlap another, and that brings about the same recovery as this one.
+fn repetition(fault: &Fault) -> Option<FaultKind> {
     match fault.kind() {
-        kind if OVERLAPPING.contains(&kind) => Some(fault.clone()),
-        kind if kind.stops_broker() => Some(Fault::Named(FaultKind::LeaderChange, 0)),
-        kind if kind.kills_program() => Some(Fault::Named(FaultKind::Restart, 0)),
+        kind if OVERLAPPING.contains(&kind) => Some(kind),
+        kind if kind.stops_broker() => Some(FaultKind::LeaderChange),
+        kind if kind.kills_program() => Some(FaultKind::Restart),
         _ => None,
     }
 }

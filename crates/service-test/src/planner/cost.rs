@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::faults::FaultKind;
-use crate::faults::point::{Outcome, Point};
+use crate::faults::outcome::Outcome;
+use crate::faults::point::Point;
 
 /// A handler makes several writes to files, and the kill must land after the right one.
 const KILL_AT_WRITE: u64 = 1;
@@ -97,24 +98,24 @@ impl Tries {
 
 impl Combination {
     fn of_kind(&self) -> (Point, FaultKind, bool) {
-        (self.point.clone(), self.outcome.kind(&self.point), self.repeats)
+        (self.point.clone(), self.point.kind_of(self.outcome), self.repeats)
     }
 }
 
 fn weight(point: &Point, outcome: Outcome, similar_tries: u64) -> u64 {
     use Outcome::*;
-    let is_rejection = outcome.kind(point) == FaultKind::RejectedRequest;
+    let is_rejection = point.kind_of(outcome) == FaultKind::RejectedRequest;
     match outcome {
-        KillBefore | KillAfter if point.is_local() => KILL_AT_WRITE,
+        KillBefore | KillAfter if point.api.is_write() => KILL_AT_WRITE,
         LostResponse => LOST_RESPONSE,
         LostRequest => LOST_REQUEST,
         BrokerDown => BROKER_DOWN,
         BrokerKillBefore | BrokerKillAfter => BROKER_KILL,
         Error(_) if is_rejection && similar_tries == 0 => FIRST_REJECTION,
         Error(_) if is_rejection => LATER_REJECTION,
-        Error(_) | Unavailable => RETRIABLE_ERROR,
         KillBefore | KillAfter | Pause if !point.has_effect() => KILL_WITHOUT_EFFECT,
         KillBefore | KillAfter | Stop | Timeout | Delay => KILL_OR_DELAY,
         Pause => PAUSE,
+        _ => RETRIABLE_ERROR,
     }
 }

@@ -1,4 +1,4 @@
-//! Plans the gate: each named fault once, in a few long runs.
+//! Plans the gate: each of its rows of the table at each target, in a few long runs.
 //!
 //! A start of the program costs more than most faults do, so a run has several faults in a row. But a restart repairs a
 //! program that has stalled:
@@ -10,25 +10,23 @@
 //! So the faults that restart the program come first in their run. If a restart follows a fault all the same, because
 //! the program has crashed, that fault is [in doubt](Doubt) and is run again.
 //!
-//! The plan depends on the options and on the places of results. It does not depend on the program's requests or log.
+//! The plan depends on the options and on the targets that the program uses. It does not depend on its timing or its log.
+
+use std::ops::Range;
 
 use super::trace::{EpisodeOutcome, Trial};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
+use crate::faults::fault::Fault;
+use crate::faults::table::{InGate, Row, rows_of};
 use crate::setup::Setup;
+use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::setting::Setting;
 
 /// The most faults in one run. Further ones would save little, and leave cores idle.
 const MAX_CHECKS_PER_RUN: usize = 8;
-
-/// One form of a named fault.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Check {
-    pub kind: FaultKind,
-    pub form: u64,
-    /// The seed of a run that has only this fault. For the first form, the search has the same seed.
-    pub seed: u64,
-}
+/// The seeds of runs with several faults.
+pub const LONG_SEEDS: Range<u64> = 1001..3001;
 
 /// The reason why a run that has passed does not show that the program survives one of its faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +46,8 @@ enum Family {
     Busy,
     /// A program may exit after these. In a run without them, a crash has no excuse.
     NotRetriable,
+    /// A service may fail under these by design.
+    Advisory,
 }
 
 /// The order of faults in a run: the more likely a restart, the earlier.
@@ -59,81 +59,112 @@ enum Rank {
     Other,
 }
 
-impl Check {
-    pub fn episode(self) -> Episode {
-        Episode::named(self.kind, self.form, (self.seed, 0))
-    }
-
-    fn family(self) -> Family {
-        use FaultKind::*;
-        match self.kind {
-            kind if !kind.is_retriable() => Family::NotRetriable,
-            LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | LateDbCommit => {
-                Family::Busy
-            }
-            _ => Family::Long,
+fn family(setup: &Setup, check: &Episode) -> Family {
+    use FaultKind::*;
+    match check.faults[0].kind {
+        kind if setup.is_advisory(kind) => Family::Advisory,
+        _ if !check.is_retriable() => Family::NotRetriable,
+        LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | OffsetGaps | LateDbCommit => {
+            Family::Busy
         }
-    }
-
-    /// Returns true if it must be the first fault of its run.
-    fn must_lead(self, setup: &Setup) -> bool {
-        self.kind.begins_at_start(setup, self.form) || self.kind == FaultKind::LongOutage
-    }
-
-    fn rank(self, setup: &Setup) -> Rank {
-        use FaultKind::*;
-        match self.kind {
-            _ if self.must_lead(setup) => Rank::Leads,
-            kind if kind.restarts_program(setup, self.form) => Rank::Restarts,
-            // Many programs exit when they lose their database or their group.
-            DependencyKill | DbKillInCommit | LostDbAck | StubError | LostStubResponse | Pause => {
-                Rank::MayRestart
-            }
-            _ => Rank::Other,
-        }
+        _ => Family::Long,
     }
 }
 
-/// Returns all that the gate tries, in the order of their seeds.
-pub fn checks(setup: &Setup) -> Vec<Check> {
+fn rank(check: &Episode) -> Rank {
+    use FaultKind::*;
+    match check.faults[0].kind {
+        _ if check.meets_start() => Rank::Leads,
+        _ if check.restarts_program() => Rank::Restarts,
+        // Many programs exit when they lose their database or their group.
+        DependencyKill | DbKillInCommit | LostDbAck | DbError | StubError | LostStubResponse | LongOutage
+        | Pause => Rank::MayRestart,
+        _ => Rank::Other,
+    }
+}
+
+/// Returns the seed of a run that has only this check.
+pub fn seed(check: &Episode) -> u64 {
+    check.stream.0
+}
+
+/// Returns an episode for each of the gate's rows and each target, in the order of their seeds.
+pub fn checks(setup: &Setup) -> Vec<Episode> {
+    let in_gate = |row: &Row| {
+        let count = match row.in_gate {
+            InGate::Each => usize::MAX,
+            InGate::First => 1,
+            InGate::None => 0,
+        };
+        setup.faults_in(row).into_iter().take(count)
+    };
+
     let kinds = setup.named_kinds();
     let mut checks = Vec::new();
     for (&kind, first_seed) in kinds.iter().zip(1..) {
-        let check = |form| Check { kind, form, seed: first_seed + form * kinds.len() as u64 };
-        checks.extend((0..kind.gate_forms(setup)).map(check));
+        let seeds = (first_seed..).step_by(kinds.len()).filter(|seed| !LONG_SEEDS.contains(seed));
+        let check = |(fault, seed)| Episode::new(vec![fault], false, (seed, 0));
+        checks.extend(rows_of(kind).flat_map(in_gate).zip(seeds).map(check));
     }
-    checks.sort_by_key(|check| check.seed);
+    checks.sort_by_key(seed);
     checks
 }
 
+/// Returns false if the runs without faults have shown that the program makes no request which a check could hit.
+pub fn has_traffic(setup: &Setup, check: &Episode) -> bool {
+    let fault = &check.faults[0];
+    !setup.options.has_input()
+        || !fault.target.is_own_request()
+        || !setup.chances(fault, &setup.observed.calls).is_empty()
+}
+
+/// Returns another aim for a check that has missed in a run of its own, unless that was the last.
+pub fn aim_again(check: &Episode) -> Option<Episode> {
+    let mut next = check.clone();
+    let fault = next.faults.last_mut().expect("an episode has a fault");
+    // A group can have another name in each run.
+    let wider = Fault { target: fault.target.without_group(), skip: 0, ..fault.clone() };
+    if wider != *fault {
+        *fault = wider;
+    } else if check.is_nested {
+        // The program may use the target only once the cause is over.
+        next.is_nested = false;
+    } else if check.faults.len() == 1 {
+        // Only the first inputs may lead to the request, as with a cache, or it may be rare.
+        fault.wait = MAX_INTERVAL;
+        next.is_at_start = true;
+    }
+    (next != *check).then_some(next)
+}
+
 /// Divides checks among runs.
-pub fn group(setup: &Setup, checks: &[Check]) -> Vec<Vec<Check>> {
+pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
     // A program without input may do all its work at once, so only its first fault would meet it.
     if !setup.options.has_input() {
         return alone(checks);
     }
 
     let mut sorted = checks.to_vec();
-    sorted.sort_by_key(|check| (check.family(), check.rank(setup)));
+    sorted.sort_by_key(|check| (family(setup, check), rank(check)));
     let mut runs = Vec::new();
-    for family in sorted.chunk_by(|one, next| one.family() == next.family()) {
-        let leaders = family.iter().filter(|check| check.must_lead(setup)).count();
-        let count = family.len().div_ceil(MAX_CHECKS_PER_RUN).max(leaders);
+    for members in sorted.chunk_by(|one, next| family(setup, one) == family(setup, next)) {
+        let leaders = members.iter().filter(|check| check.meets_start()).count();
+        let count = members.len().div_ceil(MAX_CHECKS_PER_RUN).max(leaders);
         // Dealing them out in turn keeps their order in each run, and gives no run two leaders.
-        runs.extend((0..count).map(|first| family[first..].iter().step_by(count).copied().collect()));
+        runs.extend((0..count).map(|first| members[first..].iter().step_by(count).cloned().collect()));
     }
     runs
 }
 
-pub fn alone(checks: &[Check]) -> Vec<Vec<Check>> {
-    checks.iter().map(|check| vec![*check]).collect()
+pub fn alone(checks: &[Episode]) -> Vec<Vec<Episode>> {
+    checks.iter().map(|check| vec![check.clone()]).collect()
 }
 
 /// Returns the plan of the run with these checks.
-pub fn trial(setup: &Setup, checks: &[Check]) -> Trial {
-    let is_slow = checks.len() > 1 && checks.iter().all(|check| check.family() != Family::Busy);
+pub fn trial(setup: &Setup, checks: &[Episode]) -> Trial {
+    let is_slow = checks.len() > 1 && checks.iter().all(|check| family(setup, check) != Family::Busy);
     Trial {
-        episodes: checks.iter().map(|check| check.episode()).collect(),
+        episodes: checks.to_vec(),
         setting: if is_slow { Setting::with_few_inputs(setup) } else { Setting::default() },
     }
 }
@@ -178,15 +209,13 @@ mod tests {
             let runs = group(&setup, &checks);
 
             let mut planned = runs.concat();
-            planned.sort_by_key(|check| check.seed);
+            planned.sort_by_key(seed);
             assert_eq!(planned, checks, "{options}");
-            assert!(setup.named_kinds().iter().all(|kind| checks.iter().any(|check| check.kind == *kind)));
+            assert!(setup.named_kinds().iter().all(|kind| checks.iter().any(|check| check.has(*kind))));
 
             for run in runs {
-                assert!(
-                    run.len() <= MAX_CHECKS_PER_RUN && !run[1..].iter().any(|check| check.must_lead(&setup))
-                );
-                assert!(run.iter().all(|check| check.kind.is_retriable() == run[0].kind.is_retriable()));
+                assert!(run.len() <= MAX_CHECKS_PER_RUN && !run[1..].iter().any(|check| check.meets_start()));
+                assert!(run.iter().all(|check| check.is_retriable() == run[0].is_retriable()));
                 let Trial { episodes, setting } = trial(&setup, &run);
                 let text = setup.with_setting(setting).document(&episodes).to_string();
                 scenario::parse(Path::new("t.json"), text)
@@ -198,7 +227,10 @@ mod tests {
     #[test]
     fn each_dependency_and_stub_has_a_long_outage() {
         let checks = checks(&setup(OPTIONS[4]).unwrap());
-        assert_eq!(checks.iter().filter(|check| check.kind == FaultKind::LongOutage).count(), 4);
+        let outages = checks.iter().filter(|check| check.has(FaultKind::LongOutage));
+        let targets =
+            std::collections::BTreeSet::from_iter(outages.map(|check| check.faults[0].target.describe()));
+        assert_eq!(Vec::from_iter(targets), ["a call to mail", "a call to prices", "postgres", "redis"]);
     }
 
     #[test]

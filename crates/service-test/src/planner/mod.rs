@@ -12,6 +12,7 @@
 
 mod aim;
 mod cost;
+pub mod fallbacks;
 pub mod gate;
 mod sites;
 #[cfg(test)]
@@ -27,8 +28,9 @@ use cost::Tries;
 use sites::{Sites, can_go_on};
 
 use crate::faults::FaultKind;
-use crate::faults::episode::{Episode, Fault};
-use crate::faults::point::{Outcome, Point};
+use crate::faults::episode::Episode;
+use crate::faults::outcome::Outcome;
+use crate::faults::point::Point;
 use crate::setup::Setup;
 use crate::setup::setting::{Setting, pick};
 use trace::{RunTrace, Trial};
@@ -129,7 +131,7 @@ impl Planner {
         for kind in REVEALING.into_iter().filter(|kind| self.setup.observed.kinds.contains(kind)) {
             let extended = |episode: &Episode| {
                 let mut episode = episode.clone();
-                episode.faults.extend(can_go_on(&episode).then_some(Fault::Named(kind, 0)));
+                episode.faults.extend(can_go_on(&episode).then(|| self.setup.named_fault(kind, 0)));
                 episode
             };
             let episodes = trial.episodes.iter().map(extended).collect();
@@ -179,20 +181,15 @@ impl Planner {
 
         if count > EPISODES_PER_RUN {
             // A restart would repair a stall from any earlier episode.
-            let restarts = |episode: &Episode| {
-                episode.faults.iter().any(|fault| match fault {
-                    Fault::Named(kind, form) => kind.restarts_program(&self.setup, *form),
-                    Fault::Aimed(_) => fault.kind().restarts_program(&self.setup, 0),
-                })
-            };
-            episodes.sort_by_key(|it| (!it.is_at_start, it.has(FaultKind::BrokerDown), !restarts(it)));
+            episodes
+                .sort_by_key(|it| (!it.is_at_start, it.has(FaultKind::BrokerDown), !it.restarts_program()));
         }
 
         // Idle periods and bursts go before the last episode, which may have to stay the last.
         let load = pick(rng, &LOADS);
         if let Some(kind) = load.filter(|kind| episodes.len() > 1 && self.setup.observed.kinds.contains(kind))
         {
-            episodes.insert(episodes.len() - 1, Episode::named(kind, 0, (seed, count)));
+            episodes.insert(episodes.len() - 1, self.setup.named_episode(kind, 0, (seed, count)));
         }
         episodes
     }

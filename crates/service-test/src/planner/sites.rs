@@ -9,8 +9,10 @@ use world::intercept::Api;
 
 use super::trace::RunTrace;
 use crate::faults::FaultKind;
-use crate::faults::episode::{Episode, Fault};
-use crate::faults::point::{Outcome, Point, api_named};
+use crate::faults::episode::Episode;
+use crate::faults::fault::Fault;
+use crate::faults::outcome::Outcome;
+use crate::faults::point::{Point, api_named};
 use crate::script::writer::{REQUEST_WAIT, START_WAIT};
 use crate::setup::Setup;
 
@@ -61,7 +63,7 @@ impl Sites {
     pub fn add_reference(&mut self, setup: &Setup, run: &RunTrace) {
         let work = &run.work;
         for (point, calls) in points(setup, run) {
-            let known = self.entry(point, calls);
+            let known = self.entry(point, &calls);
             let count =
                 |times: Range<f64>| calls.seconds.iter().filter(|at| times.contains(at)).count() as u64;
             let site = |cause, is_at_start, calls, wait| Site { cause, is_at_start, calls, wait, misses: 0 };
@@ -80,7 +82,7 @@ impl Sites {
                 ));
             } else if setup.options.has_input() && setup.observed.kinds.contains(&FaultKind::Restart) {
                 known.add(site(
-                    vec![Fault::Named(FaultKind::Restart, 0)],
+                    vec![setup.named_fault(FaultKind::Restart, 0)],
                     false,
                     1,
                     work.start + REQUEST_WAIT,
@@ -99,12 +101,12 @@ impl Sites {
         times: &Range<f64>,
     ) -> Vec<Point> {
         let mut recovery = Vec::new();
-        let last_aim = episode.faults.iter().rev().find_map(Fault::aim);
+        let last_point = episode.faults.iter().rev().find_map(Fault::point);
         for (point, calls) in points(setup, run) {
             let within: Vec<f64> = calls.seconds.iter().copied().filter(|at| times.contains(at)).collect();
             let Some(first) = within.first() else { continue };
-            let is_aimed_at = last_aim.is_some_and(|aim| aim.point == point);
-            let known = self.entry(point.clone(), calls);
+            let is_aimed_at = last_point == Some(&point);
+            let known = self.entry(point.clone(), &calls);
             if !known.is_steady {
                 recovery.extend(within.iter().map(|at| (*at, point.clone())));
             }
@@ -128,7 +130,7 @@ impl Sites {
 
     /// Notes that the fault at `index` of an episode has not fired.
     pub fn add_miss(&mut self, episode: &Episode, index: usize) {
-        let Some(known) = episode.faults[index].aim().and_then(|aim| self.0.get_mut(&aim.point)) else {
+        let Some(known) = episode.faults[index].point().and_then(|point| self.0.get_mut(point)) else {
             return;
         };
         let is_used = |site: &&mut Site| {
@@ -161,14 +163,19 @@ impl Known {
 
 /// Returns true if a further fault can be added to an episode.
 pub fn can_go_on(episode: &Episode) -> bool {
-    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart, LongOutage};
+    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart, OffsetGaps, SecondInstance, Tombstone};
     // These kinds need the start or the end of a run, or change its clients.
-    let is_once_only = |kind| matches!(kind, KillAtStart | AbortedInput | Backlog | BrokerDown | LongOutage);
-    episode.faults.len() < MAX_FAULTS && !episode.kinds().any(is_once_only)
+    let is_once_only = |kind| {
+        matches!(
+            kind,
+            KillAtStart | AbortedInput | Backlog | BrokerDown | OffsetGaps | SecondInstance | Tombstone
+        )
+    };
+    episode.faults.len() < MAX_FAULTS && !episode.is_long() && !episode.kinds().any(is_once_only)
 }
 
 /// Returns the points of a run with their calls. A point appears once for each instance that has reached it.
-fn points<'a>(setup: &Setup, run: &'a RunTrace) -> Vec<(Point, &'a CensusEntry)> {
+fn points(setup: &Setup, run: &RunTrace) -> Vec<(Point, CensusEntry)> {
     let mut points = Vec::new();
     // Apache Kafka also serves requests that no intercept can name, such as those of telemetry.
     for calls in run.calls.iter().filter(|calls| api_named(calls.api.name()).is_some()) {
@@ -179,15 +186,24 @@ fn points<'a>(setup: &Setup, run: &'a RunTrace) -> Vec<(Point, &'a CensusEntry)>
         }
         let point =
             |topic| Point { api: calls.api, from: calls.client.clone(), to: calls.receiver.clone(), topic };
-        points.extend(topics(setup, calls).into_iter().map(|topic| (point(topic), calls)));
+        if !has_points_by_topic(setup, calls) {
+            points.push((point(None), calls.clone()));
+            continue;
+        }
+        for (topic, seconds) in &calls.subjects {
+            points.push((
+                point(Some(topic.clone())),
+                CensusEntry { seconds: seconds.clone(), ..calls.clone() },
+            ));
+        }
     }
+    points.retain(|(_, calls)| !calls.seconds.is_empty());
     points
 }
 
-fn topics(setup: &Setup, calls: &CensusEntry) -> Vec<Option<String>> {
-    let is_write = calls.api == Api::Kafka(ApiKey::Produce) && calls.client == setup.options.name;
-    match &setup.observed.written_topics[..] {
-        topics @ [_, _, ..] if is_write => topics.iter().cloned().map(Some).collect(),
-        _ => vec![None],
-    }
+/// The only topic of a program needs no name.
+fn has_points_by_topic(setup: &Setup, calls: &CensusEntry) -> bool {
+    let results = &setup.observed.written_topics;
+    let is_other = |topic: &String| setup.options.has_input() && !results.contains(topic);
+    calls.api == Api::Kafka(ApiKey::Produce) && (results.len() > 1 || calls.subjects.keys().any(is_other))
 }

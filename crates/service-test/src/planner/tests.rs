@@ -6,7 +6,7 @@ use world::intercept::Api;
 
 use super::trace::EpisodeOutcome;
 use super::*;
-use crate::faults::episode::Aim;
+use crate::faults::fault::Fault;
 use crate::setup::tests::setup;
 
 fn calls(api: ApiKey, seconds: &[f64], errors: &[ErrorCode]) -> CensusEntry {
@@ -44,14 +44,21 @@ fn plans(planner: &mut Planner, seeds: std::ops::RangeInclusive<u64>) -> Vec<Tri
     seeds.map(|seed| planner.plan(seed)).collect()
 }
 
-fn aims(trials: &[Trial]) -> impl Iterator<Item = &Aim> {
-    trials.iter().flat_map(|trial| &trial.episodes).flat_map(|episode| &episode.faults).filter_map(Fault::aim)
+fn aims(trials: &[Trial]) -> impl Iterator<Item = (&Point, Outcome)> {
+    trials
+        .iter()
+        .flat_map(|trial| &trial.episodes)
+        .flat_map(|episode| &episode.faults)
+        .filter_map(|it| Some((it.point()?, it.outcome)))
 }
 
 /// Returns the trace of a run whose one named fault has fired at 10 s.
 fn trace_after(kind: FaultKind, calls: Vec<CensusEntry>) -> RunTrace {
     RunTrace {
-        trial: Trial { episodes: vec![Episode::named(kind, 0, (1, 0))], ..Trial::default() },
+        trial: Trial {
+            episodes: vec![setup("--from a --to b").unwrap().named_episode(kind, 0, (1, 0))],
+            ..Trial::default()
+        },
         outcomes: vec![EpisodeOutcome {
             fired: vec![true],
             seconds: 10.0..30.0,
@@ -85,7 +92,7 @@ fn the_same_runs_give_the_same_plans() {
 fn every_outcome_of_every_point_is_tried_and_no_unfair_error() {
     let mut planner = planner("--from a --to b");
     let trials = plans(&mut planner, 1..=1000);
-    let tried: BTreeSet<_> = aims(&trials).map(|aim| (aim.point.clone(), aim.outcome)).collect();
+    let tried: BTreeSet<_> = aims(&trials).map(|(point, outcome)| (point.clone(), outcome)).collect();
 
     // Each of four points has eleven outcomes, and one error that a correct request can get. A broker can stay down only
     // in the last episode, so JoinGroup lacks that outcome until a run has shown it after a fault.
@@ -98,8 +105,9 @@ fn every_outcome_of_every_point_is_tried_and_no_unfair_error() {
 #[test]
 fn what_the_options_leave_out_is_never_planned() {
     let trials = plans(&mut planner("--from a --to b --skip lost-ack --skip-at Fetch"), 1..=300);
-    let is_left_out =
-        |aim: &&Aim| aim.point.api == Api::Kafka(ApiKey::Fetch) || aim.outcome == Outcome::LostResponse;
+    let is_left_out = |&(point, outcome): &(&Point, Outcome)| {
+        point.api == Api::Kafka(ApiKey::Fetch) || outcome == Outcome::LostResponse
+    };
     assert!(aims(&trials).count() > 300);
     assert_eq!(aims(&trials).find(is_left_out), None);
 }
@@ -126,8 +134,8 @@ fn a_request_of_a_recovery_is_reached_through_the_fault_that_caused_it() {
         episode
             .faults
             .iter()
-            .filter_map(Fault::aim)
-            .any(|aim| aim.point.api == Api::Kafka(ApiKey::OffsetForLeaderEpoch))
+            .filter_map(Fault::point)
+            .any(|point| point.api == Api::Kafka(ApiKey::OffsetForLeaderEpoch))
     };
     let episodes = trials.iter().flat_map(|trial| &trial.episodes).filter(aims_there);
     let causes: BTreeSet<FaultKind> = episodes.map(|episode| episode.faults[0].kind()).collect();
@@ -151,7 +159,7 @@ fn a_new_warning_is_followed_once_by_kills_and_a_restart() {
 fn shards_begin_with_different_combinations() {
     let first_of = |shard| {
         let trials = plans(&mut planner_of("--from a --to b", (shard, 2)), 101..=102);
-        BTreeSet::from_iter(aims(&trials).map(|aim| (aim.point.clone(), aim.outcome)))
+        BTreeSet::from_iter(aims(&trials).map(|(point, outcome)| (point.clone(), outcome)))
     };
     assert!(first_of(1).intersection(&first_of(2)).count() < first_of(1).len() / 2);
 }
@@ -166,7 +174,7 @@ fn the_cause_of_a_recovery_is_the_most_frequent_overlap() {
     ];
     for (cause, expected) in cases {
         let is_expected = |seed: &u64| {
-            let mut episode = Episode::named(cause, 0, (*seed, 0));
+            let mut episode = planner.setup.named_episode(cause, 0, (*seed, 0));
             assert!(planner.overlap(&mut episode, &mut derive(*seed, "test")));
             episode.faults[1].kind() == expected
         };

@@ -90,6 +90,7 @@ impl Reference {
         let mut reference = Reference::new(setup.clone(), seed);
         let first = reference.patiently(executor, |reference| reference.learn_expected(executor))?;
         let runs = reference.learn_rhythm(executor, first)?;
+        reference.setup.observed.calls = runs.iter().flat_map(Run::calls_with_input).collect();
         let kinds = reference.setup.chosen_kinds();
         reference.setup.observed.kinds = kinds.map_err(|error| Stop::Error(format!("error: {error}")))?;
         Ok((reference, runs))

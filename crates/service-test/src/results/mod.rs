@@ -13,6 +13,7 @@ use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 
 use crate::faults::FaultKind;
+use crate::faults::episode::Episode;
 use crate::results::record::{AcceptedRun, Basis, Counts, CrashRecord, RUN_WARNING, RunRecord};
 use crate::results::saved::SavedRun;
 
@@ -49,6 +50,10 @@ pub struct Results {
     pub tried_entries: BTreeSet<usize>,
     /// The number of saved failures that the gate has repeated.
     pub saved_failures: u64,
+    /// The faults that have missed in every attempt, although the program makes their requests without faults.
+    pub missed: Vec<Episode>,
+    /// Sentences on the targets of a gate that has reached its end.
+    pub coverage: Vec<String>,
     /// Sentences on what was left out, and on the runs without faults.
     pub notes: Vec<String>,
 }

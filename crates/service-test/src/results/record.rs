@@ -172,7 +172,7 @@ fn faults(run: &Run) -> Vec<FaultRecord> {
     for (episode, outcome) in run.episodes.iter().zip(run.episode_outcomes()) {
         records.extend(episode.faults.iter().zip(outcome.fired).map(|(fault, has_fired)| FaultRecord {
             kind: fault.kind().name().to_owned(),
-            combination: fault.aim().map(|_| fault.label()),
+            combination: fault.point().map(|_| fault.label()),
             has_fired: has_fired && !run.is_unfinished(),
         }));
     }
@@ -226,7 +226,7 @@ impl Basis {
         let mut points = BTreeMap::new();
         let named_kinds = kinds.len() as u64;
         for (point, outcomes, only_in_recovery) in planner.points() {
-            kinds.extend(outcomes.iter().map(|outcome| outcome.kind(point)));
+            kinds.extend(outcomes.iter().map(|outcome| point.kind_of(*outcome)));
             points
                 .insert(point.to_string(), PointRecord { outcomes: outcomes.len() as u64, only_in_recovery });
         }

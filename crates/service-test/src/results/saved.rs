@@ -7,6 +7,8 @@ use reports::{RunReport, Verdict};
 use search::sweep::summary::failure_reason;
 use serde::{Deserialize, Serialize};
 
+use crate::faults::FaultKind;
+use crate::faults::episode::Episode;
 use crate::results::advice::advice;
 use crate::runs::{Executor, Run};
 use crate::{findings, saved_failure};
@@ -22,6 +24,9 @@ pub struct SavedRun {
     pub advice: Vec<String>,
     /// `None` for a run of the reference.
     pub faults: Option<String>,
+    /// The targets and outcomes of its named faults.
+    #[serde(default)]
+    pub details: Vec<String>,
     /// Empty for the default setting.
     pub setting: String,
     /// True if its scenario passes, but cannot serve as the reference.
@@ -58,6 +63,7 @@ impl SavedRun {
             None => failure_reason(report),
         };
         let (output, stall) = executor.output(run).unwrap_or_default();
+        let named = run.episodes.iter().filter(|episode| episode.kinds().any(FaultKind::is_named));
         SavedRun {
             seed: run.seed(),
             crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),
@@ -66,6 +72,7 @@ impl SavedRun {
             reason,
             advice: advice(run),
             faults: run.setup.reference.is_none().then(|| run.describe_faults()),
+            details: named.map(Episode::details).collect(),
             setting: run.setup.setting.describe().join(", "),
             is_rejected: run.is_rejected,
             library_bug: findings::library_bug(run).map(str::to_owned),

@@ -2,33 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::forms;
 use crate::faults::FaultKind;
-use crate::faults::episode::{Aim, Episode, Extent, Fault};
-use crate::faults::point::{self, Outcome, Point};
+use crate::faults::episode::Episode;
+use crate::faults::fault::{Ending, Extent, Fault};
+use crate::faults::outcome::Outcome;
+use crate::faults::point::{self, Point};
+use crate::faults::table::{Row, rows_of};
+use crate::faults::target::Target;
 use crate::setup::Setup;
-
-/// The names of all outcomes but an error, which has that of its code.
-const OUTCOMES: [(&str, Outcome); 12] = [
-    ("lost-request", Outcome::LostRequest),
-    ("lost-response", Outcome::LostResponse),
-    ("delay", Outcome::Delay),
-    ("timeout", Outcome::Timeout),
-    ("unavailable", Outcome::Unavailable),
-    ("kill-before", Outcome::KillBefore),
-    ("kill-after", Outcome::KillAfter),
-    ("stop", Outcome::Stop),
-    ("pause", Outcome::Pause),
-    ("broker-kill-before", Outcome::BrokerKillBefore),
-    ("broker-kill-after", Outcome::BrokerKillAfter),
-    ("broker-down", Outcome::BrokerDown),
-];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SavedEpisode {
     faults: Vec<SavedFault>,
     /// For each fault, whether it has fired.
-    pub fired: Vec<bool>,
+    fired: Vec<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    nested: bool,
     at_start: bool,
     stream: (u64, usize),
     shift_ms: u32,
@@ -37,10 +28,18 @@ pub struct SavedEpisode {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 enum SavedFault {
-    Named {
+    /// A row of the table, at one target.
+    Row {
         kind: String,
-        form: u32,
+        target: Target,
+        outcome: String,
+        extent: Extent,
+        ending: Ending,
+        skip: u32,
+        wait_seconds: f64,
     },
+    /// Is only read. [`forms`] has its meaning.
+    Named { kind: String, form: u32 },
     Aimed {
         api: String,
         outcome: String,
@@ -52,16 +51,9 @@ enum SavedFault {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         topic: Option<String>,
         skip: u32,
-        extent: SavedExtent,
+        extent: Extent,
         wait_seconds: f64,
     },
-}
-
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum SavedExtent {
-    Times(u32),
-    Seconds(u32),
 }
 
 impl SavedEpisode {
@@ -69,75 +61,117 @@ impl SavedEpisode {
         SavedEpisode {
             faults: episode.faults.iter().map(|fault| SavedFault::new(fault, &setup.options.name)).collect(),
             fired: fired.to_vec(),
+            nested: episode.is_nested,
             at_start: episode.is_at_start,
             stream: episode.stream,
             shift_ms: episode.shift_ms as u32,
         }
     }
 
-    /// Returns the episode for the program of this name. An error says what is wrong.
-    pub fn episode(&self, program: &str) -> Result<Episode, String> {
+    /// Checks all that does not depend on the program, and returns the kinds of its faults.
+    pub fn kinds(&self) -> Result<Vec<FaultKind>, String> {
         if self.faults.is_empty() || self.faults.len() != self.fired.len() {
             return Err("an episode needs faults, and an element of \"fired\" for each".to_owned());
         }
-        Ok(Episode {
-            faults: self.faults.iter().map(|fault| fault.fault(program)).collect::<Result<_, _>>()?,
-            is_at_start: self.at_start,
-            stream: self.stream,
-            shift_ms: self.shift_ms.into(),
-        })
+        let kind = |fault: &SavedFault| match fault.read("")? {
+            Read::Fault(Fault { kind, .. }) | Read::Form(kind, _) => Ok(kind),
+        };
+        self.faults.iter().map(kind).collect()
     }
+
+    /// Returns the episode for today's program, and for each of its faults whether it has fired.
+    pub fn episode(&self, setup: &Setup) -> Result<(Episode, Vec<bool>), String> {
+        let mut faults = Vec::new();
+        let mut fired = Vec::new();
+        for (saved, has_fired) in self.faults.iter().zip(&self.fired) {
+            match saved.read(&setup.options.name)? {
+                // Only the first fault shows the targets of later ones.
+                Read::Fault(fault) if faults.is_empty() => faults.push(follow_renaming(fault, setup)),
+                Read::Fault(fault) => faults.push(fault),
+                Read::Form(kind, form) => faults.extend(forms::faults(setup, kind, form)),
+            }
+            if faults.len() == fired.len() {
+                return Err("one of them has no target".to_owned());
+            }
+            fired.resize(faults.len(), *has_fired);
+        }
+
+        let episode = Episode::new(faults, self.at_start, self.stream);
+        Ok((Episode { is_nested: self.nested, shift_ms: self.shift_ms.into(), ..episode }, fired))
+    }
+}
+
+enum Read {
+    Fault(Fault),
+    Form(FaultKind, usize),
 }
 
 impl SavedFault {
     fn new(fault: &Fault, program: &str) -> SavedFault {
-        let Aim { point, outcome, skip, extent, wait } = match fault {
-            Fault::Named(kind, form) => {
-                return SavedFault::Named { kind: kind.name().to_owned(), form: *form as u32 };
-            }
-            Fault::Aimed(aim) => aim,
+        let Fault { kind, target, outcome, extent, ending, skip, wait: wait_seconds } = fault.clone();
+        let outcome = outcome.name().to_owned();
+        let Target::Point(Point { api, from, to, topic }) = target else {
+            return SavedFault::Row {
+                kind: kind.name().to_owned(),
+                target,
+                outcome,
+                extent,
+                ending,
+                skip,
+                wait_seconds,
+            };
         };
-        let outcome = match outcome {
-            Outcome::Error(code) => code.name(),
-            _ => OUTCOMES.iter().find(|(_, known)| known == outcome).expect("each outcome has a name").0,
-        };
-        SavedFault::Aimed {
-            api: point.api.name().to_owned(),
-            outcome: outcome.to_owned(),
-            from: Some(point.from.clone()).filter(|from| from != program),
-            to: point.to.clone(),
-            topic: point.topic.clone(),
-            skip: *skip as u32,
-            extent: match *extent {
-                Extent::Times(times) => SavedExtent::Times(times as u32),
-                Extent::Seconds(seconds) => SavedExtent::Seconds(seconds as u32),
-            },
-            wait_seconds: *wait,
-        }
+        let from = Some(from).filter(|from| from != program);
+        SavedFault::Aimed { api: api.name().to_owned(), outcome, from, to, topic, skip, extent, wait_seconds }
     }
 
-    fn fault(&self, program: &str) -> Result<Fault, String> {
+    fn read(&self, program: &str) -> Result<Read, String> {
+        let named = |kind: &str| {
+            let known = kind.parse().ok().filter(|kind: &FaultKind| kind.is_named());
+            known.ok_or(format!("there is no named fault {kind}"))
+        };
+        let known = |outcome: &str| Outcome::named(outcome).ok_or(format!("there is no outcome {outcome}"));
+
         match self.clone() {
-            SavedFault::Named { kind, form } => {
-                let known = kind.parse().ok().filter(|kind: &FaultKind| kind.is_named());
-                Ok(Fault::Named(known.ok_or(format!("there is no named fault {kind}"))?, form.into()))
+            SavedFault::Named { kind, form } => Ok(Read::Form(named(&kind)?, form as usize)),
+            SavedFault::Row { kind, target, outcome, extent, ending, skip, wait_seconds: wait } => {
+                let fault = Fault {
+                    kind: named(&kind)?,
+                    target,
+                    outcome: known(&outcome)?,
+                    extent,
+                    ending,
+                    skip,
+                    wait,
+                };
+                row_of(&fault).ok_or_else(|| format!("{kind} has no fault in which {}", fault.describe()))?;
+                Ok(Read::Fault(fault))
             }
-            SavedFault::Aimed { api, outcome, from, to, topic, skip, extent, wait_seconds } => {
+            SavedFault::Aimed { api, outcome, from, to, topic, skip, extent, wait_seconds: wait } => {
                 let api = point::api_named(&api).ok_or(format!("there is no API {api}"))?;
-                let named = OUTCOMES.iter().find(|(name, _)| *name == outcome).map(|(_, known)| *known);
-                let known = named.or_else(|| point::error_named(&outcome).map(Outcome::Error));
-                Ok(Fault::Aimed(Aim {
-                    point: Point { api, from: from.unwrap_or_else(|| program.to_owned()), to, topic },
-                    outcome: known.ok_or(format!("there is no outcome {outcome}"))?,
-                    skip: skip.into(),
-                    extent: match extent {
-                        SavedExtent::Times(times) => Extent::Times(times.into()),
-                        SavedExtent::Seconds(seconds) => Extent::Seconds(seconds.into()),
-                    },
-                    wait: wait_seconds,
-                }))
+                let point = Point { api, from: from.unwrap_or_else(|| program.to_owned()), to, topic };
+                let outcome = known(&outcome)?;
+                let is_drawn = matches!(extent, Extent::Times(_) | Extent::Seconds(_));
+                if !is_drawn || !point.outcomes(outcome.errors().into_iter()).contains(&outcome) {
+                    return Err(format!("the search has no such fault with {} at {api}", outcome.name()));
+                }
+                Ok(Read::Fault(Fault { skip, extent, wait, ..Fault::at(point, outcome) }))
             }
         }
+    }
+}
+
+fn row_of(fault: &Fault) -> Option<&'static Row> {
+    let is_same =
+        |row: &&Row| (row.outcome, row.extent, row.ending) == (fault.outcome, fault.extent, fault.ending);
+    rows_of(fault.kind).filter(is_same).find(|row| row.class.admits(&fault.target))
+}
+
+/// Aims a fault at the service's only target of its class, which may have another name by now.
+fn follow_renaming(fault: Fault, setup: &Setup) -> Fault {
+    match &row_of(&fault).map(|row| setup.targets(row.class)).unwrap_or_default()[..] {
+        [only] => Fault { target: only.clone(), ..fault },
+        _ => fault,
     }
 }
 
@@ -149,23 +183,56 @@ mod tests {
     use super::*;
     use crate::setup::tests::setup;
 
+    fn saved(faults: Vec<Fault>, setup: &Setup) -> String {
+        let fired = vec![true; faults.len()];
+        serde_json::to_string(&SavedEpisode::new(&episode(faults), &fired, setup)).unwrap()
+    }
+
+    fn episode(faults: Vec<Fault>) -> Episode {
+        Episode { faults, is_nested: true, is_at_start: true, stream: (u64::MAX, 2), shift_ms: 5 }
+    }
+
+    fn read(text: &str, setup: &Setup) -> Result<Episode, String> {
+        Ok(serde_json::from_str::<SavedEpisode>(text).unwrap().episode(setup)?.0)
+    }
+
     #[test]
-    fn every_outcome_is_read_back_for_a_renamed_program() {
-        let setup = setup("--from a --to b").unwrap();
-        for api in [Api::Kafka(ApiKey::OffsetCommit), Api::HttpRequest, Api::FileWrite] {
+    fn every_outcome_of_a_point_is_read_back_for_a_renamed_program() {
+        let before = setup("--from a --to b").unwrap();
+        let after = setup("--from a --to b -- ./invoicer").unwrap();
+        for api in [Api::Kafka(ApiKey::OffsetCommit), Api::HttpRequest, Api::SqlWrite, Api::FileWrite] {
             let point =
                 |from: &str| Point { api, from: from.to_owned(), to: Some("db".to_owned()), topic: None };
             for outcome in point("").outcomes([ErrorCode::NOT_COORDINATOR].into_iter()) {
-                let episode = |from: &str| {
-                    let aim =
-                        Aim { point: point(from), outcome, skip: 2, extent: Extent::Seconds(7), wait: 12.5 };
-                    let faults = vec![Fault::Named(FaultKind::Restart, 3), Fault::Aimed(aim)];
-                    Episode { faults, is_at_start: true, stream: (u64::MAX, 2), shift_ms: 5 }
+                let faults = |from: &str| {
+                    vec![Fault {
+                        skip: 2,
+                        extent: Extent::Seconds(7),
+                        wait: 12.5,
+                        ..Fault::at(point(from), outcome)
+                    }]
                 };
-                let text = serde_json::to_string(&SavedEpisode::new(&episode("billing"), &[true; 2], &setup));
-                let saved: SavedEpisode = serde_json::from_str(&text.unwrap()).unwrap();
-                assert_eq!(saved.episode("invoicer"), Ok(episode("invoicer")));
+                assert_eq!(read(&saved(faults("billing"), &before), &after), Ok(episode(faults("invoicer"))));
             }
         }
+    }
+
+    #[test]
+    fn every_named_fault_is_read_back_for_a_renamed_topic_and_stub() {
+        let before = setup("--from a --to b --with postgres --with redis --stub mail:81").unwrap();
+        let after = setup("--from a --to c --with postgres --with redis --stub post:81").unwrap();
+        for kind in before.named_kinds().into_iter().filter(|kind| *kind != FaultKind::LeaderChange) {
+            for (old, new) in before.faults_of(kind).into_iter().zip(after.faults_of(kind)) {
+                assert_eq!(read(&saved(vec![old], &before), &after), Ok(episode(vec![new])));
+            }
+        }
+    }
+
+    #[test]
+    fn a_fault_that_is_not_in_the_table_is_refused() {
+        let setup = setup("--from a --to b").unwrap();
+        let text =
+            saved(vec![setup.named_fault(FaultKind::LostAck, 0)], &setup).replace("lost-response", "frozen");
+        assert_eq!(read(&text, &setup).unwrap_err(), "lost-ack has no fault in which a write to b is paused");
     }
 }

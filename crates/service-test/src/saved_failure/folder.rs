@@ -4,11 +4,21 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::SavedFailure;
+use super::episodes::SavedEpisode;
 use crate::faults::FaultKind;
-use crate::faults::episode::Episode;
 use crate::planner::trace::Trial;
 use crate::runs::{Executor, Run};
 use crate::setup::Setup;
+use crate::setup::targets::NEEDS_WRITES;
+
+/// A file of the folder.
+#[derive(Clone, Debug)]
+pub struct StoredFailure {
+    pub path: PathBuf,
+    pub record: SavedFailure,
+    /// The kinds of faults in each episode.
+    kinds: Vec<Vec<FaultKind>>,
+}
 
 /// A saved failure whose faults the gate aims at today's program, with today's options and reference.
 #[derive(Clone, Debug)]
@@ -16,10 +26,12 @@ pub struct KeptFailure {
     pub path: PathBuf,
     pub record: SavedFailure,
     pub trial: Trial,
+    /// For each fault, whether it has fired in the recorded run.
+    fired: Vec<bool>,
 }
 
 /// Reads the scenarios of a folder, which need not exist, in the order of their names. An error is a complete message.
-pub fn read(folder: &Path, program: &str) -> Result<Vec<KeptFailure>, String> {
+pub fn read(folder: &Path) -> Result<Vec<StoredFailure>, String> {
     let unreadable = |error: std::io::Error| format!("error: {} cannot be read: {error}", folder.display());
     let entries = match std::fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -43,11 +55,11 @@ pub fn read(folder: &Path, program: &str) -> Result<Vec<KeptFailure>, String> {
         }
     }
     paths.sort();
-    paths.into_iter().map(|path| KeptFailure::read(path, program)).collect()
+    paths.into_iter().map(StoredFailure::read).collect()
 }
 
-impl KeptFailure {
-    fn read(path: PathBuf, program: &str) -> Result<KeptFailure, String> {
+impl StoredFailure {
+    fn read(path: PathBuf) -> Result<StoredFailure, String> {
         let scenario =
             scenario::load(&path).and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
         let refuse = |problem: String| {
@@ -61,24 +73,28 @@ impl KeptFailure {
         let record = SavedFailure::of(&scenario).map_err(refuse)?;
         let record = record.ok_or_else(|| refuse("it has no key \"saved_failure\"".to_owned()))?;
 
-        let episodes: Result<Vec<Episode>, String> =
-            record.episodes.iter().map(|it| it.episode(program)).collect();
+        let kinds: Result<Vec<_>, String> = record.episodes.iter().map(SavedEpisode::kinds).collect();
+        let kinds = kinds.map_err(refuse)?;
         record.setting.check().map_err(refuse)?;
-        let trial = Trial { episodes: episodes.map_err(refuse)?, setting: record.setting };
-        Ok(KeptFailure { path, record, trial })
+        Ok(StoredFailure { path, record, kinds })
     }
 
     /// Returns a kind of its faults that `--faults` or `--skip` leaves out. Fails if a fault no longer applies.
     pub fn left_out_kind(&self, setup: &Setup) -> Result<Option<FaultKind>, String> {
-        let kinds: Vec<FaultKind> = self.trial.episodes.iter().flat_map(Episode::kinds).collect();
         let chosen = &setup.options.chosen;
         let is_left_out =
             |kind: &FaultKind| setup.skips(*kind) || !chosen.is_empty() && !chosen.contains(kind);
-        if let Some(kind) = kinds.iter().copied().find(is_left_out) {
+        if let Some(kind) = self.kinds.concat().into_iter().find(is_left_out) {
             return Ok(Some(kind));
         }
 
-        match kinds.iter().find_map(|kind| Some((kind.name(), kind.missing_option(setup)?))) {
+        // The first fault of an episode can lead to writes that the program does not make otherwise.
+        let lack = |(position, kind): (usize, &FaultKind)| {
+            let option =
+                kind.missing_option(setup).filter(|option| position == 0 || *option != NEEDS_WRITES)?;
+            Some((kind.name(), option))
+        };
+        match self.kinds.iter().flat_map(|kinds| kinds.iter().enumerate()).find_map(lack) {
             Some((kind, option)) => Err(format!(
                 "error: {}: its fault {kind} needs {option}\n  = help: add that to the options, or delete the file",
                 self.path.display()
@@ -87,19 +103,32 @@ impl KeptFailure {
         }
     }
 
-    /// Fails if its faults name something that today's options lack, such as a dependency.
-    pub fn check(&self, setup: &Setup, executor: &Executor) -> Result<(), String> {
-        let document = setup.with_setting(self.trial.setting).document(&self.trial.episodes);
-        let refuse =
-            |error| format!("error: {}: its faults do not fit this test: {error}", self.path.display());
-        executor.load(&setup.options.file_name(self.record.seed), &document).map(drop).map_err(refuse)
-    }
+    /// Aims its faults at today's program. Fails if they name something that today's options lack.
+    pub fn aim(&self, setup: &Setup, executor: &Executor) -> Result<KeptFailure, String> {
+        let refuse = |error: String| {
+            format!("error: {}: its faults do not fit this test: {error}", self.path.display())
+        };
+        let mut trial = Trial { episodes: Vec::new(), setting: self.record.setting };
+        let mut fired = Vec::new();
+        for saved in &self.record.episodes {
+            let (episode, has_fired) = saved.episode(setup).map_err(refuse)?;
+            trial.episodes.push(episode);
+            fired.extend(has_fired);
+        }
 
+        let document = setup.with_setting(trial.setting).document(&trial.episodes);
+        let path = setup.options.file_name(self.record.seed);
+        executor.load(&path, &document).map_err(|error| refuse(error.to_string()))?;
+        Ok(KeptFailure { path: self.path.clone(), record: self.record.clone(), trial, fired })
+    }
+}
+
+impl KeptFailure {
     /// Returns a fault that has fired in the recorded run, and not in this one.
     pub fn missed_fault(&self, run: &Run) -> Option<String> {
         let outcomes = run.episode_outcomes();
         let faults = run.episodes.iter().flat_map(|episode| &episode.faults);
-        let fired_then = self.record.episodes.iter().flat_map(|episode| &episode.fired);
+        let fired_then = self.fired.iter();
         let fired_now = outcomes.iter().flat_map(|outcome| &outcome.fired);
         let missed = faults.zip(fired_then.zip(fired_now)).find(|(_, (then, now))| **then && !**now);
         missed.map(|(fault, _)| format!("The fault \"{}\"", fault.label()))

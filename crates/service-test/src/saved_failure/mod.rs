@@ -8,6 +8,7 @@
 
 mod episodes;
 pub mod folder;
+mod forms;
 mod surroundings;
 
 use scenario::Scenario;

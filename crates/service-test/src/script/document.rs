@@ -4,11 +4,12 @@ use reports::FinalState;
 use serde_json::{Value, json};
 use world::rng::derive;
 
-use super::dependency_faults::LONG_OUTAGE_SECONDS;
 use super::share;
 use super::writer::FaultWriter;
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
+use crate::faults::fault::LONG_OUTAGE_SECONDS;
+use crate::faults::target::Target;
 use crate::json::{one_or_list, seconds};
 use crate::options::names::{BACKLOG, BROKERS, SHOP, STDOUT, UPSTREAM, numbered};
 use crate::options::part::{Draft, Feed, Part, Sink, Source};
@@ -29,6 +30,8 @@ const EPISODES_PER_CPU_LIMIT: usize = 3;
 /// The input after the last fault lasts at least this many seconds, and has at least this many messages.
 const LAST_SECONDS: f64 = 3.0;
 const LAST_INPUTS: f64 = 6.0;
+/// Some libraries use half a second of processor time for each second that they wait.
+const CPU_LIMITS_PER_LONG_OUTAGE: usize = 2;
 
 impl Setup {
     /// Returns the scenario with these episodes.
@@ -78,7 +81,9 @@ impl Setup {
             "finally": { "restore": true, "within": seconds(self.time_to_catch_up(episodes)) },
         });
         if !self.options.is_live {
-            let shares = (episodes.len() / EPISODES_PER_CPU_LIMIT).max(1);
+            let long_ones = episodes.iter().filter(|episode| episode.is_long()).count();
+            let shares =
+                (episodes.len() / EPISODES_PER_CPU_LIMIT).max(1) + long_ones * CPU_LIMITS_PER_LONG_OUTAGE;
             document["cpu_limit"] = seconds(self.options.cpu_limit * shares as f64).into();
         }
         if has(FaultKind::BrokerDown) {
@@ -109,13 +114,13 @@ impl Setup {
     /// Returns the program's time after the faults, in seconds. One that doubles its pause with each retry can sleep as
     /// long as an outage has lasted.
     pub fn time_to_catch_up(&self, episodes: &[Episode]) -> f64 {
-        let has_long_outage = episodes.iter().any(|episode| episode.has(FaultKind::LongOutage));
+        let has_long_outage = episodes.iter().any(Episode::is_long);
         self.within() + if has_long_outage { LONG_OUTAGE_SECONDS } else { 0.0 }
     }
 
     /// Returns the steps before the first fault.
     pub fn opening_steps(&self) -> Vec<Value> {
-        let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"), 0);
+        let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"));
         writer.steps.extend(self.setting.step(&self.options.name));
         if self.has_share_group() {
             writer.start_share_consumer();
@@ -130,7 +135,7 @@ impl Setup {
         if self.reference.is_none() {
             writer.wait(&seconds(1.0 + FEW_INPUTS / self.input_rate()));
             let wait = writer.commit_wait();
-            writer.once("commit", json!(["OffsetCommit", "EndTxn"]), json!({ "delay": "1ms" }), wait);
+            writer.await_request("commit", &Target::Commits(None).apis(), wait);
             // An automatic commit of every instance falls into this time.
             writer.wait("6s");
         }
@@ -138,7 +143,7 @@ impl Setup {
     }
 
     fn reference_steps(&self, run: ReferenceRun, feeds: &[Feed]) -> Vec<Value> {
-        let mut writer = FaultWriter::new(self, derive(0, "test/reference"), 0);
+        let mut writer = FaultWriter::new(self, derive(0, "test/reference"));
         let (backlogs, steady): (Vec<&Feed>, Vec<&Feed>) = feeds.iter().partition(|feed| feed.index % 2 == 1);
         let mut start_backlogs: Vec<Value> =
             backlogs.iter().map(|feed| json!({ "start": feed.name })).collect();
@@ -164,8 +169,7 @@ impl Setup {
             writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.usual_rate())));
         }
         if !run.awaits.is_empty() {
-            let apis = run.awaits.iter().map(|api| api.name()).collect();
-            writer.once("awaited", apis, json!({ "delay": "1ms" }), MAX_INTERVAL);
+            writer.await_request("awaited", run.awaits, MAX_INTERVAL);
         }
         writer.steps.extend(steady.iter().filter_map(|feed| self.await_input(feed)));
         writer.steps.append(&mut start_backlogs);

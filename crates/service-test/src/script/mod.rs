@@ -1,9 +1,9 @@
 //! Writes the scenario of one run.
 
-mod dependency_faults;
 pub mod document;
 pub mod episode;
-mod http_faults;
-mod named_faults;
+mod fault;
+mod input;
+mod intercept;
 pub mod share;
 pub mod writer;

@@ -1,11 +1,11 @@
-//! The settings and faults of a scenario whose program reads through a share group.
+//! The settings of a scenario whose program reads through a share group.
 //!
 //! The duration of a lock and the limit on deliveries keep Kafka's defaults, since a program can lose inputs to them.
 
 use scenario::text::shell_quote;
 use serde_json::{Value, json};
 
-use super::writer::{FaultWriter, REQUEST_WAIT};
+use super::writer::FaultWriter;
 use crate::json::extend;
 use crate::options::names::BROKERS;
 use crate::setup::Setup;
@@ -15,9 +15,6 @@ const GROUP_CONFIG: [&str; 2] = ["share.auto.offset.reset=earliest", "share.isol
 /// Shorter than Kafka's 45 s and 5 s, because a killed member keeps its partitions for a session, and waits are costly.
 const SESSION_MS: u64 = 10_000;
 const HEARTBEAT_MS: u64 = 1_000;
-/// The requests of a consumer group, each with that of a share group which has the same purpose.
-const COUNTERPARTS: [(&str, &str); 3] =
-    [("Fetch", "ShareFetch"), ("OffsetCommit", "ShareAcknowledge"), ("Heartbeat", "ShareGroupHeartbeat")];
 
 /// Returns the sentences on what the test has assumed and left out.
 pub fn note(setup: &Setup) -> Option<String> {
@@ -52,37 +49,5 @@ impl FaultWriter<'_> {
             self.steps.push(json!({ "command": format!("{tool} --alter {entity} --add-config {config}") }));
         }
         self.steps.push(json!({ "start": self.setup.options.name }));
-    }
-
-    /// Adds the requests of a share group to the `api` of an intercept. The program may have other consumers too.
-    pub(super) fn with_counterparts(&self, apis: Value) -> Value {
-        if !self.setup.has_share_group() {
-            return apis;
-        }
-
-        let mut all = match apis {
-            Value::Array(all) => all,
-            one => vec![one],
-        };
-        for (api, counterpart) in COUNTERPARTS {
-            if all.iter().any(|it| it == api) {
-                all.push(counterpart.into());
-            }
-        }
-        all.into()
-    }
-
-    /// Holds a heartbeat until the coordinator has removed the member, which must then join again.
-    pub(super) fn expire_share_member(&mut self) {
-        self.intercept("heartbeat", json!({ "api": "ShareGroupHeartbeat", "do": "hold" }));
-        self.await_hit("heartbeat", REQUEST_WAIT);
-        self.wait(&format!("{}ms", SESSION_MS + HEARTBEAT_MS));
-        self.release("heartbeat");
-    }
-
-    /// The lost connection also ends the share session, so the broker releases the member's other records.
-    pub(super) fn lose_acknowledgement(&mut self) {
-        let action = self.choose(["drop_response", "drop_request"]);
-        self.once("commit", json!(["OffsetCommit", "EndTxn"]), action.into(), self.commit_wait());
     }
 }

@@ -1,12 +1,17 @@
 //! The steps that several faults share.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 use wire::ApiKey;
 use world::intercept::Api;
 use world::rng::SimRng;
 
-use crate::json::{extend, one_or_list, seconds};
+use crate::json::{one_or_list, seconds};
+use crate::options::dependencies::DOWN_SECONDS;
+use crate::options::http::CALLER;
 use crate::options::names::BROKERS;
+use crate::options::part::{Feed, Source};
 use crate::setup::Setup;
 
 // All waits are in seconds. A program with a slower rhythm gets longer ones.
@@ -25,23 +30,25 @@ pub const COMMITS: [Api; 3] =
 pub const WRITES: [Api; 1] = [Api::Kafka(ApiKey::Produce)];
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
 pub const GRACE: &str = "10s";
+/// Longer than a program usually waits for its batch to fill.
+const BATCH_GAP: &str = "2s";
 
 /// The intercepts that only wait for the program to work.
 pub const READING: &str = "reading";
 pub const WORKING: &str = "working";
 
-/// Writes the steps of one fault.
+/// Writes the steps of one episode.
 pub struct FaultWriter<'a> {
     pub setup: &'a Setup,
     pub rng: SimRng,
-    /// Selects among the forms of a fault, so that consecutive uses of a kind cover all of them.
-    pub form: u64,
     pub steps: Vec<Value>,
+    holds_input: bool,
+    drawn_brokers: BTreeMap<String, &'static str>,
 }
 
 impl<'a> FaultWriter<'a> {
-    pub fn new(setup: &'a Setup, rng: SimRng, form: u64) -> FaultWriter<'a> {
-        FaultWriter { setup, rng, form, steps: Vec::new() }
+    pub fn new(setup: &'a Setup, rng: SimRng) -> FaultWriter<'a> {
+        FaultWriter { setup, rng, steps: Vec::new(), holds_input: false, drawn_brokers: BTreeMap::new() }
     }
 
     // --- parts of faults
@@ -51,9 +58,25 @@ impl<'a> FaultWriter<'a> {
         if self.setup.options.http.request.is_some() {
             return self.await_requests();
         }
-        let apis = self.with_counterparts(json!("Fetch"));
+        let apis = api_names(&self.setup.with_counterparts(vec![Api::Kafka(ApiKey::Fetch)]));
         self.intercept(READING, json!({ "api": apis, "do": { "delay": "1ms" } }));
         self.await_hit(READING, self.setup.start_wait());
+        self.wait_between(500, 3000);
+    }
+
+    /// Waits until the program accepts requests, and then for a random time.
+    fn await_requests(&mut self) {
+        let program = &self.setup.options.name;
+        self.intercept(
+            READING,
+            json!({ "api": "HttpRequest", "from": CALLER, "to": program, "do": { "delay": "1ms" } }),
+        );
+        self.await_hit(READING, START_WAIT);
+        // A service may listen long before it works. If it never does, the first run must say so soon.
+        if self.setup.reference.is_none() {
+            let accepts = json!({ "client": CALLER, "acked": { "at_least": 1 } });
+            self.steps.push(json!({ "expect": accepts, "within": seconds(START_WAIT), "optional": true }));
+        }
         self.wait_between(500, 3000);
     }
 
@@ -65,28 +88,45 @@ impl<'a> FaultWriter<'a> {
         }
     }
 
-    /// Fails all writes with a retriable error, so that records stay in the producer's queue.
-    pub fn refuse_writes(&mut self) {
-        let errors = ["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"];
-        let refusal = json!({ "times": "always", "do": { "error": errors } });
-        self.intercept("outage", self.writes(refusal));
-        self.await_hit("outage", self.write_wait());
-    }
-
-    pub fn fail_write(&mut self, action: Value, times: u64) {
-        self.intercept("write", self.writes(json!({ "times": times, "do": action })));
-        self.await_hits("write", times, self.write_wait());
-        self.release("write");
-    }
-
-    /// Applies an action to the next request of these APIs, if one comes in time.
-    pub fn once(&mut self, name: &str, apis: Value, action: Value, within: f64) {
-        self.intercept(name, json!({ "api": self.with_counterparts(apis), "do": action }));
+    /// Waits for the next request of these APIs.
+    pub fn await_request(&mut self, name: &str, apis: &[Api], within: f64) {
+        let apis = api_names(&self.setup.with_counterparts(apis.to_vec()));
+        self.intercept(name, json!({ "api": apis, "do": { "delay": "1ms" } }));
         self.await_hit(name, within);
         self.release(name);
     }
 
-    pub fn start_after_grace(&mut self, instance: &str) {
+    /// Waits until a killed dependency has been restarted, so that the next fault finds it running.
+    pub fn await_dependency(&mut self) {
+        self.wait(&format!("{}s", DOWN_SECONDS + 1));
+    }
+
+    /// Stops the input, and lets the program take what was sent.
+    pub fn hold_input(&mut self) {
+        if !std::mem::replace(&mut self.holds_input, true) {
+            self.signal_feeds("stop", "pause");
+            self.wait(BATCH_GAP);
+        }
+    }
+
+    pub fn resume_input(&mut self) {
+        if std::mem::take(&mut self.holds_input) {
+            // After a start, an HTTP client would send its first requests again.
+            self.signal_feeds("start", "resume");
+        }
+    }
+
+    fn signal_feeds(&mut self, for_producer: &str, for_http_client: &str) {
+        // A test of the final state has a fixed number of inputs.
+        let feeds = if self.setup.options.same_state { Vec::new() } else { self.setup.feeds(false) };
+        let step = |feed: &Feed| match feed.source {
+            Source::Topic(_) => json!({ for_producer: feed.name }),
+            Source::Requests(_) => json!({ for_http_client: feed.name }),
+        };
+        self.steps.extend(feeds.iter().map(step));
+    }
+
+    pub fn start_after_grace(&mut self, instance: &Value) {
         self.wait(GRACE);
         self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
     }
@@ -104,26 +144,6 @@ impl<'a> FaultWriter<'a> {
     }
 
     // --- steps
-
-    /// Restricts an intercept to the writes of results.
-    pub fn writes(&self, rest: Value) -> Value {
-        let mut intercept = json!({ "api": "Produce", "from": self.workers() });
-        let topics = &self.setup.observed.written_topics;
-        if !topics.is_empty() {
-            intercept["topic"] = topics[(self.form % topics.len() as u64) as usize].as_str().into();
-        }
-        // A program without input that ends at its first write would leave nothing to check.
-        if !self.setup.options.has_input() && rest["do"].get("error").is_some() {
-            intercept["skip"] = 1.into();
-        }
-        extend(&mut intercept, rest);
-        intercept
-    }
-
-    /// Returns the longest wait for a write, which may include a producer's start or the interval of a relay.
-    pub fn write_wait(&self) -> f64 {
-        self.patience(&WRITES, if self.setup.options.consumes() { REQUEST_WAIT } else { COMMIT_WAIT })
-    }
 
     pub fn commit_wait(&self) -> f64 {
         self.patience(&COMMITS, COMMIT_WAIT)
@@ -170,12 +190,10 @@ impl<'a> FaultWriter<'a> {
         one_or_list(self.setup.options.workers().map(|name| json!(name)))
     }
 
-    pub fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
-        forms[(self.form % N as u64) as usize].clone()
-    }
-
-    pub fn broker(&mut self) -> &'static str {
-        BROKERS[self.rng.below(BROKERS.len() as u64) as usize]
+    /// Returns the broker of the fault with this name, and draws it at the first call.
+    pub fn drawn_broker(&mut self, fault: &str) -> &'static str {
+        let draw = || BROKERS[self.rng.below(BROKERS.len() as u64) as usize];
+        self.drawn_brokers.entry(fault.to_owned()).or_insert_with(draw)
     }
 
     pub fn instance(&mut self) -> String {
@@ -184,4 +202,8 @@ impl<'a> FaultWriter<'a> {
             count => format!("{}.{}", self.setup.options.name, 1 + self.rng.below(count.into())),
         }
     }
+}
+
+pub fn api_names(apis: &[Api]) -> Value {
+    one_or_list(apis.iter().map(|api| json!(api.name())))
 }

@@ -3,28 +3,107 @@
 use world::rng::derive;
 
 use super::Setup;
+use super::targets::{NEEDS_INPUT, NEEDS_WRITES};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::point::{Outcome, Point};
+use crate::faults::fault::{Extent, Fault};
+use crate::faults::outcome::Outcome;
+use crate::faults::point::Point;
+use crate::faults::table::{Only, Row, rows_of};
 use crate::options::OptionsError;
-use crate::options::dependencies::Kind;
+
+/// The number of a dependency's requests among which the rounds of the search take turns.
+const REQUESTS_IN_TURN: u64 = 3;
+/// A drawn form is below this, which is a multiple of most numbers of faults that a name has.
+pub const FORMS: u64 = 84;
 
 impl Setup {
     /// Returns the kinds of faults that the options select for the current places.
     pub fn chosen_kinds(&self) -> Result<Vec<FaultKind>, OptionsError> {
         let chosen = &self.options.chosen;
+        // A service may write its dead letters only during another fault.
+        let is_needed = |option: &&str| *option != NEEDS_WRITES || self.options.dead_letters.is_empty();
         for &kind in chosen {
-            if let Some(option) = kind.missing_option(self) {
+            if let Some(option) = kind.missing_option(self).filter(is_needed) {
                 return Err(OptionsError::FaultNeeds { kind, option });
             }
         }
 
-        let is_chosen = |kind: &FaultKind| match chosen.is_empty() {
-            true => kind.is_default(self) && !self.skips(*kind),
-            false => chosen.contains(kind),
+        let applies = |kind: FaultKind| {
+            kind.missing_option(self).is_none() && (!kind.is_named() || !self.faults_of(kind).is_empty())
         };
+        let is_chosen = |kind: &FaultKind| chosen.contains(kind) || self.selects(*kind) && applies(*kind);
         let kinds: Vec<FaultKind> = FaultKind::all().filter(is_chosen).collect();
         if kinds.is_empty() { Err(OptionsError::NoFaults) } else { Ok(kinds) }
+    }
+
+    /// Returns true if the options ask for this kind, wherever the service has a target for it.
+    pub fn selects(&self, kind: FaultKind) -> bool {
+        let chosen = &self.options.chosen;
+        if chosen.is_empty() { kind.is_default(self) && !self.skips(kind) } else { chosen.contains(&kind) }
+    }
+
+    /// Returns true if a service may fail under this kind by design, and the user has not asked for it.
+    pub fn is_advisory(&self, kind: FaultKind) -> bool {
+        matches!(kind, FaultKind::SecondInstance | FaultKind::Tombstone)
+            && !self.options.chosen.contains(&kind)
+    }
+
+    /// Returns true if `--skip` names a kind that this fault resembles.
+    pub fn skips_like(&self, fault: &Fault) -> bool {
+        fault.resembles().iter().any(|kind| self.options.skipped.contains(kind))
+    }
+
+    /// Returns true if a row is meant for this kind of service and cluster.
+    pub fn allows(&self, row: &Row) -> bool {
+        let is_meant = match row.only {
+            None => true,
+            Some(Only::ShareGroups) => self.has_share_group(),
+            Some(Only::WithoutShareGroups) => !self.has_share_group(),
+            Some(Only::SeveralInstances) => self.instances > 1,
+        };
+        // Only the simulator sees how a program reacts, and only by its inputs.
+        let awaits_reaction = matches!(row.extent, Extent::UntilCommitted | Extent::UntilGivenUp)
+            || row.outcome == Outcome::Unanswered;
+        is_meant && (!awaits_reaction || self.options.has_input() && !self.options.is_live)
+    }
+
+    /// Returns the faults of a row for this service, one for each target.
+    pub fn faults_in(&self, row: &Row) -> Vec<Fault> {
+        if !self.allows(row) || self.option_for(row.class).is_some() {
+            return Vec::new();
+        }
+        self.targets(row.class)
+            .into_iter()
+            .map(|target| row.at(target))
+            .filter(|it| !self.skips_like(it))
+            .collect()
+    }
+
+    pub fn faults_of(&self, kind: FaultKind) -> Vec<Fault> {
+        rows_of(kind).flat_map(|row| self.faults_in(row)).collect()
+    }
+
+    /// Returns one of the faults of a chosen kind. Consecutive forms go through all of them.
+    pub fn named_fault(&self, kind: FaultKind, form: u64) -> Fault {
+        let mut faults = self.faults_of(kind);
+        if faults.is_empty() {
+            // No topic is known yet, so these aim at any write.
+            faults.extend(
+                rows_of(kind).flat_map(|row| self.targets(row.class).into_iter().map(|it| row.at(it))),
+            );
+        }
+
+        let count = faults.len() as u64;
+        let mut fault = faults.swap_remove((form % count) as usize);
+        if fault.target.route().is_some() {
+            fault.skip += (form / count % REQUESTS_IN_TURN) as u32;
+        }
+        fault
+    }
+
+    pub fn named_episode(&self, kind: FaultKind, form: u64, stream: (u64, usize)) -> Episode {
+        Episode::new(vec![self.named_fault(kind, form)], false, stream)
     }
 
     /// Returns true if `--skip` names this kind, or one whose effect it can have.
@@ -38,7 +117,7 @@ impl Setup {
 
     /// Returns true if the options let the search try an outcome at a point.
     pub fn tries(&self, point: &Point, outcome: Outcome) -> bool {
-        self.observed.kinds.contains(&outcome.kind(point))
+        self.observed.kinds.contains(&point.kind_of(outcome))
             && !self.options.exclusions.iter().any(|it| it.covers(point, outcome))
     }
 
@@ -64,11 +143,8 @@ impl Setup {
             let second = named[rng.below(count) as usize];
             let is_once_only =
                 matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
-            // A long outage counts the program's starts from the beginning of the run.
-            let must_lead = |kind| kind == FaultKind::LongOutage;
-            let fits = !must_lead(second) && (!must_lead(first) || second != FaultKind::KillAtStart);
-            if fits && (!is_once_only || second != first) {
-                kinds.insert(usize::from(second != FaultKind::KillAtStart), (second, rng.below(6)));
+            if !is_once_only || second != first {
+                kinds.insert(usize::from(second != FaultKind::KillAtStart), (second, rng.below(FORMS)));
             }
             let can_start =
                 |(kind, _): &(FaultKind, u64)| !matches!(kind, FaultKind::Backlog | FaultKind::KillAtStart);
@@ -82,7 +158,7 @@ impl Setup {
         kinds
             .into_iter()
             .zip(0..)
-            .map(|((kind, form), position)| Episode::named(kind, form, (seed, position)))
+            .map(|((kind, form), position)| self.named_episode(kind, form, (seed, position)))
             .collect()
     }
 }
@@ -91,82 +167,33 @@ impl FaultKind {
     /// Returns the option without which this kind cannot be injected.
     pub fn missing_option(self, setup: &Setup) -> Option<&'static str> {
         use FaultKind::*;
-        let lacks_writes = setup.options.has_input() && setup.result_topics().next().is_none();
+        let options = &*setup.options;
+        // A program without input would do its work again after a restart.
+        let needs_input = self.kills_program() || matches!(self, LongOutage | StopAtRequest | PauseAtRequest);
         match self {
-            _ if setup.options.is_live && self > RollingRestart => {
-                Some("the simulator, which --live rules out")
-            }
-            AbortedInput | Backlog if setup.options.same_state => {
+            _ if options.is_live && self > RollingRestart => Some("the simulator, which --live rules out"),
+            AbortedInput | Backlog | Tombstone if options.same_state => {
                 Some("other inputs, which --same-state rules out")
             }
-            KillAtStart if setup.options.warms_up => Some("a start without --warm-up"),
-            KillAfterDbCommit | KillBeforeDbCommit | KillInDbOutage if !setup.options.has_input() => {
-                Some("--from TOPIC")
+            KillAtStart if options.warms_up => Some("a start without --warm-up"),
+            SecondInstance if options.instances > 1 => Some("--instances 1"),
+            BrokerDown | LeaderChange if !options.has_delivery() => Some("--from TOPIC or --to TOPIC"),
+            Rebalance if !options.consumes() => Some(NEEDS_INPUT),
+            _ if needs_input && !options.has_input() => Some(NEEDS_INPUT),
+            _ => {
+                let lacks =
+                    rows_of(self).filter(|row| setup.allows(row)).map(|row| setup.option_for(row.class));
+                let first = lacks.collect::<Option<Vec<_>>>()?[0];
+                Some(if self == LongOutage {
+                    "--to TOPIC, --with DEPENDENCY or --stub HOST:PORT"
+                } else {
+                    first
+                })
             }
-            DependencyKill | KillAfterDbCommit | KillInDbOutage | LostDbAck | KillBeforeDbCommit
-            | DbKillInCommit | DependencyDisconnect | DependencyPause => {
-                setup.options.dependencies.all.is_empty().then_some("--with DEPENDENCY")
-            }
-            LateDbCommit => {
-                let has_postgres = setup.options.dependencies.all.iter().any(|it| it.kind == Kind::Postgres);
-                (!has_postgres).then_some("--with postgres")
-            }
-            LongOutage if !setup.options.has_input() => Some("--from TOPIC"),
-            LongOutage => (self.targets(setup) == 0).then_some("--with DEPENDENCY or --stub HOST:PORT"),
-            KillAfterResponse => setup.options.http.request.is_none().then_some("--request"),
-            StubError | SlowStub | LostStubResponse => {
-                setup.options.http.stubs.is_empty().then_some("--stub HOST:PORT")
-            }
-            KillInOutage | Restart | Pause | KillAtWrite | KillAtRequest | StopAtRequest | PauseAtRequest
-                if !setup.options.has_input() =>
-            {
-                Some("--from TOPIC")
-            }
-            BrokerDown if !setup.options.has_delivery() => Some("--from TOPIC or --to TOPIC"),
-            LeaderChange => setup.observed.topics.is_empty().then_some("--from TOPIC or --to TOPIC"),
-            KillAfterCommit | KillBeforeCommit | Rebalance | FailedCommit | KillAtStart | AbortedInput
-            | Backlog | IdleInput => (!setup.options.consumes()).then_some("--from TOPIC"),
-            KillInOutage | RejectedWrite | StopInOutage | LeaderLoss | LostAck | SlowRetry => {
-                lacks_writes.then_some("--to TOPIC")
-            }
-            Restart | Pause | Disconnect | BrokerKill | RollingRestart | UnknownHost => None,
-            KillAtWrite | KillAtRequest | StopAtRequest | PauseAtRequest | LostRequest | LostResponse
-            | SlowRequest | RequestError | RejectedRequest | BrokerKillAtRequest | BrokerDown => None,
         }
     }
 
-    /// Returns the number of dependencies, stubs or topics among which the forms of this kind take turns.
-    fn targets(self, setup: &Setup) -> u64 {
-        use FaultKind::*;
-        let dependencies = &setup.options.dependencies;
-        let stubs = setup.options.http.stubs.len();
-        let count = match self {
-            LongOutage => dependencies.all.len() + stubs,
-            KillInDbOutage | DependencyDisconnect | DependencyPause => dependencies.all.len(),
-            KillAfterDbCommit | KillBeforeDbCommit | LostDbAck | DbKillInCommit => {
-                dependencies.commit_routes(&setup.options.name).len()
-            }
-            StubError | SlowStub | LostStubResponse => stubs,
-            KillInOutage | RejectedWrite | LostAck => setup.observed.written_topics.len(),
-            _ => 1,
-        };
-        count as u64
-    }
-
-    /// Returns the number of forms that the gate tries: one for each target, or several where they find different bugs.
-    pub fn gate_forms(self, setup: &Setup) -> u64 {
-        let variants = match self {
-            // Whether a retry overtakes a write depends on the moment in the program's batch. These faults are short.
-            FaultKind::SlowRetry => 3,
-            FaultKind::Rebalance if setup.instances > 1 => 2,
-            FaultKind::DbKillInCommit => 2,
-            FaultKind::LostAck | FaultKind::FailedCommit | FaultKind::StubError | FaultKind::SlowStub => 2,
-            _ => 1,
-        };
-        variants * self.targets(setup).max(1)
-    }
-
-    /// Returns true if this kind is injected unless the user chooses the kinds.
+    /// Returns true if this kind is injected where it applies, unless the user chooses the kinds.
     pub fn is_default(self, setup: &Setup) -> bool {
         match self {
             // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
@@ -181,7 +208,7 @@ impl FaultKind {
             {
                 false
             }
-            _ => self.missing_option(setup).is_none(),
+            _ => true,
         }
     }
 }

@@ -1,11 +1,12 @@
 //! All that the scenario of one run is written from, apart from its faults.
 
-mod kinds;
+pub mod kinds;
 pub mod model;
 pub mod observed;
 pub mod pace;
 pub mod rhythm;
 pub mod setting;
+pub mod targets;
 pub mod usual;
 
 use std::sync::Arc;
@@ -205,8 +206,7 @@ pub(super) mod tests {
 
             for kind in [KillAfterCommit, KillBeforeCommit, KillAtStart, FailedCommit, Rebalance, Pause] {
                 for form in 0..6 {
-                    let steps =
-                        crate::faults::episode::Episode::named(kind, form, (1, 0)).script(&setup).steps;
+                    let steps = setup.named_episode(kind, form, (1, 0)).script(&setup).steps;
                     let intercepts = Vec::from_iter(steps.iter().filter_map(|step| step.get("intercept")));
                     assert!(!intercepts.is_empty());
                     assert!(

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use reports::FinalState;
+use sim::runner::CensusEntry;
 
 use super::model::Model;
 use super::pace::Pace;
@@ -29,10 +30,12 @@ pub struct Observed {
     pub to: Vec<Sink>,
     /// The topics that exist from the start.
     pub topics: Vec<String>,
-    /// The topics at whose writes faults aim.
+    /// The topics of results that the program writes.
     pub written_topics: Vec<String>,
     /// The kinds of faults that apply to these places. Not empty.
     pub kinds: Vec<FaultKind>,
+    /// The calls that the service has made without faults, from when it had input.
+    pub calls: Arc<[CensusEntry]>,
     pub expected: Expected,
     pub usual: Arc<Usual>,
     /// The places in which inputs had several results without faults, and never two equal ones.
@@ -69,6 +72,7 @@ impl Observed {
             topics: without_repeats(topics.cloned()),
             written_topics,
             kinds: Vec::new(),
+            calls: Arc::default(),
             expected: if options.same_state { Expected::Any } else { Expected::OneResult },
             usual: Arc::default(),
             distinct: Vec::new(),

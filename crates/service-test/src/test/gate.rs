@@ -5,21 +5,22 @@
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
+use super::Test;
+use super::coverage::Coverage;
 use super::session::Session;
-use crate::planner::gate::{self, Check, Doubt};
+use crate::faults::episode::Episode;
+use crate::planner::gate::{self, Doubt};
 use crate::planner::trace::Trial;
 use crate::runs::{Run, Stop};
 use crate::saved_failure::folder::KeptFailure;
 use crate::saved_failure::{RETIMINGS, seed_of_timing};
 
-/// The seed of the first run with several faults. Lower ones are those of single faults.
-const FIRST_LONG_SEED: u64 = 1001;
 /// Added to a seed under which another failure is saved already.
 const SEED_DETOUR: u64 = 1_000_000;
 
 /// The checks of one run.
 struct Batch {
-    checks: Vec<Check>,
+    checks: Vec<Episode>,
     seed: u64,
     /// True if an earlier run has left them in doubt.
     is_repetition: bool,
@@ -27,6 +28,7 @@ struct Batch {
 
 pub struct Gate<'a, 'b> {
     session: &'b mut Session<'a>,
+    coverage: Coverage,
     next_long_seed: u64,
     /// The long runs that have failed, although each of their faults passes by itself.
     unexplained: Vec<Run>,
@@ -37,37 +39,15 @@ pub struct Gate<'a, 'b> {
 
 impl<'a, 'b> Gate<'a, 'b> {
     pub fn run(session: &'b mut Session<'a>) -> Result<(), Stop> {
-        session.establish_reference()?;
+        let reference = session.establish_reference()?;
         let setup = session.test.setup.clone();
-        let checks = gate::checks(&setup);
+        let kept = kept_failures(session.test).map_err(Stop::Error)?;
+        let coverage = Coverage::new(&setup, &reference);
 
-        let mut kept = Vec::new();
-        for failure in session.test.team.failures.clone() {
-            match failure.left_out_kind(&setup).map_err(Stop::Error)? {
-                Some(kind) => session.test.results.notes.push(format!(
-                    "{} was not run, because the options leave out {}.",
-                    failure.path.display(),
-                    kind.name()
-                )),
-                None => {
-                    failure.check(&setup, &session.test.executor).map_err(Stop::Error)?;
-                    if failure.record.was_on_kafka()
-                        && session.test.plan.cases[0].scenario.distribution().is_none()
-                    {
-                        let path = failure.path.display();
-                        session.test.results.notes.push(format!(
-                            "{path} failed on Apache Kafka, and may need --kafka to fail again."
-                        ));
-                    }
-                    kept.push(failure);
-                }
-            }
-        }
-
-        let groups = gate::group(&setup, &checks);
+        let groups = gate::group(&setup, coverage.checks());
         let planned = (kept.len() * (1 + RETIMINGS.len()) + groups.len()) as u64;
-        let mut gate =
-            Gate { session, next_long_seed: FIRST_LONG_SEED, unexplained: Vec::new(), done: 0, planned };
+        let next_long_seed = gate::LONG_SEEDS.start;
+        let mut gate = Gate { session, coverage, next_long_seed, unexplained: Vec::new(), done: 0, planned };
         gate.session.listener.on_progress(0, planned);
         for failure in &kept {
             gate.retry(failure)?;
@@ -75,7 +55,15 @@ impl<'a, 'b> Gate<'a, 'b> {
         }
         let batches = gate.batches(groups, false);
         gate.run_batches(batches)?;
-        gate.report_unexplained()
+
+        let groups = gate::group(&setup, &gate.coverage.fallbacks.episodes(&setup));
+        gate.planned += groups.len() as u64;
+        let batches = gate.batches(groups, false);
+        gate.run_batches(batches)?;
+
+        gate.report_unexplained()?;
+        gate.coverage.report(&setup, &mut gate.session.test.results);
+        Ok(())
     }
 
     /// Aims the faults of a saved failure at today's program: as they were recorded, and then in other timings.
@@ -114,15 +102,15 @@ impl<'a, 'b> Gate<'a, 'b> {
         passed.into_iter().try_for_each(|run| self.session.finish(run))
     }
 
-    fn batches(&mut self, groups: Vec<Vec<Check>>, is_repetition: bool) -> VecDeque<Batch> {
+    fn batches(&mut self, groups: Vec<Vec<Episode>>, is_repetition: bool) -> VecDeque<Batch> {
         if is_repetition {
             self.planned += groups.len() as u64;
             self.session.listener.on_progress(self.done, self.planned);
         }
 
-        let mut batch = |checks: Vec<Check>| {
-            let seed = match checks[..] {
-                [only] => only.seed,
+        let mut batch = |checks: Vec<Episode>| {
+            let seed = match &checks[..] {
+                [only] => gate::seed(only),
                 _ => {
                     self.next_long_seed += 1;
                     self.next_long_seed - 1
@@ -178,10 +166,9 @@ impl<'a, 'b> Gate<'a, 'b> {
 
     /// Records the verdict of a run. Returns the runs that must follow for the checks that it leaves in doubt.
     fn judge(&mut self, batch: &Batch, run: Run) -> Result<VecDeque<Batch>, Stop> {
-        if let [_] = batch.checks[..] {
-            let run = self.session.confirm(run)?;
-            self.session.finish(run)?;
-            return Ok(VecDeque::new());
+        self.coverage.fallbacks.observe(&self.session.test.setup, &run.trace());
+        if let [check] = &batch.checks[..] {
+            return self.judge_alone(check, run);
         }
         let run = if run.has_passed() { self.session.confirm_unshrunk(run)? } else { run };
         if !run.has_passed() {
@@ -194,9 +181,9 @@ impl<'a, 'b> Gate<'a, 'b> {
         for (check, doubt) in batch.checks.iter().zip(gate::doubts(&run.episode_outcomes(), run.starts())) {
             match doubt {
                 None => {}
-                Some(Doubt::Repaired) if !batch.is_repetition => together.push(*check),
+                Some(Doubt::Repaired) if !batch.is_repetition => together.push(check.clone()),
                 // A run with one fault leaves no doubt, so the repetitions end.
-                Some(_) => alone.push(*check),
+                Some(_) => alone.push(check.clone()),
             }
         }
         self.session.finish(run)?;
@@ -206,10 +193,23 @@ impl<'a, 'b> Gate<'a, 'b> {
         Ok(self.batches(groups, true))
     }
 
+    /// Records the verdict of a run with one check, or aims that check again if it has missed.
+    fn judge_alone(&mut self, check: &Episode, run: Run) -> Result<VecDeque<Batch>, Stop> {
+        let run = self.session.confirm(run)?;
+        if run.has_passed()
+            && run.fired_faults().len() < check.faults.len()
+            && let Some(next) = self.coverage.after_miss(check, &run)
+        {
+            return Ok(self.batches(vec![vec![next]], true));
+        }
+        self.session.finish(run)?;
+        Ok(VecDeque::new())
+    }
+
     /// Tries each fault of a run that has not passed by itself.
     fn find_cause(&mut self, batch: &Batch, long_run: Run) -> Result<(), Stop> {
         let mut checks = batch.checks.clone();
-        checks.sort_by_key(|check| check.seed);
+        checks.sort_by_key(gate::seed);
         let singles = self.batches(gate::alone(&checks), true);
 
         let failures_before = self.session.failures;
@@ -231,4 +231,26 @@ impl<'a, 'b> Gate<'a, 'b> {
         }
         Ok(())
     }
+}
+
+/// Returns the team's saved failures that the options select. An error is a complete message.
+fn kept_failures(test: &mut Test) -> Result<Vec<KeptFailure>, String> {
+    let mut kept = Vec::new();
+    for stored in &test.team.failures {
+        let path = stored.path.display();
+        if let Some(kind) = stored.left_out_kind(&test.setup)? {
+            test.results
+                .notes
+                .push(format!("{path} was not run, because the options leave out {}.", kind.name()));
+            continue;
+        }
+
+        kept.push(stored.aim(&test.setup, &test.executor)?);
+        if stored.record.was_on_kafka() && test.plan.cases[0].scenario.distribution().is_none() {
+            test.results
+                .notes
+                .push(format!("{path} failed on Apache Kafka, and may need --kafka to fail again."));
+        }
+    }
+    Ok(kept)
 }

@@ -1,5 +1,6 @@
 //! A test as a whole: what it runs, and the results so far.
 
+mod coverage;
 mod gate;
 mod search;
 mod session;
@@ -22,7 +23,7 @@ use crate::options::given::GivenOptions;
 use crate::results::record::RunRecord;
 use crate::results::{MAX_NAMED_KINDS, Results, shared_state};
 use crate::runs::{Executor, Run};
-use crate::saved_failure::folder::{self, KeptFailure};
+use crate::saved_failure::folder::{self, StoredFailure};
 use crate::setup::Setup;
 pub use session::MAX_SAVED_FAILURES;
 use session::Session;
@@ -62,7 +63,7 @@ pub trait Listener {
 #[derive(Clone, Debug, Default)]
 pub struct TeamFiles {
     pub failures_folder: PathBuf,
-    pub failures: Vec<KeptFailure>,
+    pub failures: Vec<StoredFailure>,
     pub accepted_file: PathBuf,
     pub accepted: Vec<Entry>,
 }
@@ -168,7 +169,7 @@ impl Test {
         let team = &mut self.team;
         team.accepted = entry::read(&team.accepted_file)?;
         if self.is_gate {
-            team.failures = folder::read(&team.failures_folder, &self.setup.options.name)?;
+            team.failures = folder::read(&team.failures_folder)?;
         } else if team.failures_folder.exists() {
             let folder = team.failures_folder.display();
             self.results

@@ -158,6 +158,7 @@ impl Summary<'_> {
             saved.library_bug.iter().map(|bug| hanging("  ", &format!("This looks like a known bug: {bug}")));
         let mut text: String = bug.collect();
         text.extend(saved.faults.iter().map(|faults| hanging("  faults: ", faults)));
+        text.extend(saved.details.iter().map(|details| hanging("    ", details)));
         text.extend((!saved.setting.is_empty()).then(|| hanging("  setting: ", &saved.setting)));
         if let Some(reproduce) = self.reproduce(saved.seed) {
             if !saved.output.is_empty() {

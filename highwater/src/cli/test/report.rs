@@ -180,6 +180,9 @@ fn suite(summary: &Summary<'_>) -> Suite {
     if results.is_untested() {
         failures.push(Failure { message: "no fault fired".to_owned(), ..remark("untested", 0, UNTESTED) });
     }
+    let missed =
+        |text: String| Failure { message: "a fault missed".to_owned(), ..remark("untested", 0, &text) };
+    failures.extend(summary.misses().map(missed));
     failures.extend(results.unfinished.iter().map(|(seed, reason)| remark("unfinished", *seed, reason)));
     if !failures.is_empty() {
         suite.cases[0].outcome = Outcome::Failed(failures);

@@ -39,7 +39,9 @@ impl Summary<'_> {
     pub fn status(&self) -> Status {
         match self.info.status(&self.results.totals) {
             Status::Pass if self.results.is_untested() => Status::Fail,
-            Status::Pass if !self.results.unfinished.is_empty() => Status::Unfinished,
+            Status::Pass if !self.results.unfinished.is_empty() || !self.results.missed.is_empty() => {
+                Status::Unfinished
+            }
             status => status,
         }
     }
@@ -163,10 +165,24 @@ impl Summary<'_> {
             let name = &self.setup.options.name;
             format!("With more partitions for results than for inputs, {name} fails even without faults, so they were kept equal.")
         }));
+        notes.extend(results.coverage.iter().cloned());
+        notes.extend(self.misses());
         notes.extend(self.notes_on_faults());
         notes.extend(self.notes_on_entries());
         notes.extend((!self.setup.options.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
+    }
+
+    /// Returns a sentence for each fault whose miss prevents a PASS.
+    pub fn misses(&self) -> impl Iterator<Item = String> {
+        self.results.missed.iter().map(|check| {
+            format!(
+                "This fault missed in every attempt, although the run without faults has such requests: {}. To pass \
+                 without it, add --skip {}.",
+                check.details(),
+                check.faults[0].kind.name()
+            )
+        })
     }
 
     fn notes_on_faults(&self) -> Vec<String> {
@@ -243,6 +259,9 @@ impl Summary<'_> {
         let all: Vec<String> = accepted.into_iter().chain(limit).chain(partitions).chain(crashes).collect();
         match self.status() {
             Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
+            Status::Unfinished if !self.results.missed.is_empty() => {
+                Some(format!("{} missed", counted(self.results.missed.len() as u64, "fault")))
+            }
             Status::Pass if !all.is_empty() => Some(all.join("; ")),
             _ => None,
         }
@@ -311,6 +330,7 @@ impl Summary<'_> {
             json!({
                 "seed": saved.seed,
                 "faults": faults,
+                "details": saved.details,
                 "setting": saved.setting,
                 "reproduce": reproduce,
                 "repeats": saved.kept_as.as_ref().map(|path| path.to_string_lossy()),
@@ -338,6 +358,7 @@ impl Summary<'_> {
             "crashes": crashes.collect::<Value>(),
             "unfinished": self.results.unfinished.keys().collect::<Vec<_>>(),
             "saved": saved.collect::<Value>(),
+            "missed": self.results.missed.iter().map(|check| check.details()).collect::<Value>(),
             "gate": self.is_gate,
             "saved_failures": self.results.saved_failures,
             "accepted": self.accepted_json(),

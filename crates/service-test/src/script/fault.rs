@@ -1,0 +1,270 @@
+//! Writes the steps of any fault, in phases that can interleave with those of another: it is armed, strikes, lasts and ends.
+
+use serde_json::{Value, json};
+
+use super::intercept::{LATENESS, PAUSE};
+use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT, WRITES};
+use crate::faults::fault::{Ending, Extent, Fault, LONG_OUTAGE_SECONDS};
+use crate::faults::outcome::Outcome;
+use crate::faults::target::Target;
+use crate::json::{extend, seconds};
+use crate::options::names::{BACKLOG, BROKERS, numbered};
+
+/// The time for which input goes on in a long outage, in seconds. More would only lengthen the backlog after it.
+const LONG_OUTAGE_INPUT: f64 = 3.0;
+/// The longest hold of one result in seconds, unless the program commits more rarely. It ends before the usual timeouts,
+/// so that the kill meets a program that is still retrying.
+const LONGEST_HOLD: f64 = 25.0;
+/// The time for a relay to mark a held result as sent.
+const RELAY_TIME: &str = "7s";
+
+impl FaultWriter<'_> {
+    /// Arms a fault and lets it strike. Returns the position of its intercept.
+    pub fn begin(&mut self, fault: &Fault, name: &str) -> Option<usize> {
+        if !fault.target.is_request() || fault.target.route().is_some() {
+            self.await_first_write();
+        }
+        if fault.extent != Extent::UntilGivenUp {
+            let trigger = self.arm(fault, name);
+            self.strike(fault, name);
+            return trigger;
+        }
+
+        // The first input of the outage comes alone. A program that retries each input of a batch for minutes would
+        // exceed `max.poll.interval.ms`, and so could not commit the inputs that it has dropped.
+        let interval = 1.0 / self.setup.input_rate();
+        self.hold_input();
+        let trigger = self.arm(fault, name);
+        self.disturb(fault, name);
+        self.resume_input();
+        self.wait(&seconds(interval));
+        self.hold_input();
+
+        self.resume_input();
+        self.await_first_hit(fault, name);
+        self.wait(&seconds(LONG_OUTAGE_INPUT.max(2.0 * interval)));
+        self.hold_input();
+        trigger
+    }
+
+    pub fn strike(&mut self, fault: &Fault, name: &str) {
+        self.await_first_hit(fault, name);
+        self.disturb(fault, name);
+    }
+
+    fn await_first_hit(&mut self, fault: &Fault, name: &str) {
+        if fault.target.is_request() {
+            self.await_hit(name, self.wait_for_hit(fault));
+        }
+    }
+
+    /// Writes the part of an outcome that no intercept brings about.
+    fn disturb(&mut self, fault: &Fault, name: &str) {
+        let victim = self.victim(&fault.target, name);
+        match fault.outcome {
+            Outcome::Crash => self.steps.push(json!({ "kill": victim })),
+            // The stop cancels the restart that would follow the kill.
+            Outcome::Down => self.steps.extend([json!({ "kill": victim }), json!({ "stop": victim })]),
+            Outcome::Frozen => self.steps.push(json!({ "pause": victim })),
+            Outcome::Unreachable => {
+                let is_cluster = fault.target == Target::Brokers;
+                let clients = if is_cluster { self.workers() } else { json!(self.setup.options.name) };
+                self.steps.push(json!({ "cut": { "between": [clients, victim] } }));
+            }
+            Outcome::UnknownHost => {
+                self.set_name_fault("unknown", &victim);
+                // Only a new connection needs a name.
+                self.steps.push(json!({ "reset": { "between": [self.workers(), victim] } }));
+            }
+            Outcome::Restart => self.restart(&fault.target, &victim),
+            Outcome::LeaderLoss => self.lose_leader(name, &victim),
+            Outcome::FailsInFlight => self.fail_in_flight(fault, name),
+            Outcome::LateJoin => self.join_late(),
+            Outcome::Backlog => {
+                let sources = 0..self.setup.options.from.len();
+                self.steps.extend(sources.map(|index| json!({ "start": numbered(BACKLOG, index) })));
+            }
+            Outcome::SecondInstance => self.second_instance(),
+            Outcome::OffsetGaps => self.offset_gaps(),
+            Outcome::Tombstone => self.tombstone(),
+            _ => {}
+        }
+    }
+
+    /// Lets a fault last for its extent.
+    pub fn last(&mut self, fault: &Fault, name: &str) {
+        match (fault.outcome, fault.extent) {
+            (Outcome::FailsInFlight, _) => {}
+            (_, Extent::Seconds(seconds)) => self.wait(&format!("{seconds}s")),
+            (_, Extent::BetweenMs(shortest, longest)) => self.wait_between(shortest.into(), longest.into()),
+            (_, Extent::UntilCommitted) => self.await_early_commit(),
+            (_, Extent::UntilGivenUp) => self.await_giving_up(fault.ending),
+            (_, Extent::Times(times @ 2..)) => {
+                self.await_hits(name, times.into(), self.patience(&fault.target.apis(), REQUEST_WAIT));
+            }
+            (Outcome::Delay | Outcome::Overtaken, _) => self.wait(LATENESS),
+            (Outcome::Rebalancing, _) => self.wait("3s"),
+            (Outcome::Pause, _) => self.wait(PAUSE),
+            _ => {}
+        }
+    }
+
+    fn await_early_commit(&mut self) {
+        // A service that stores its work elsewhere first, as in an outbox, is right to commit at once.
+        if !self.setup.options.dependencies.all.is_empty() {
+            self.wait(RELAY_TIME);
+        }
+        self.await_reaction(&["commits_early", "exits"], self.patience(&COMMITS, LONGEST_HOLD));
+    }
+
+    fn await_giving_up(&mut self, ending: Ending) {
+        self.hold_input();
+        // The second exit is that of a process which has started during the outage. Further ones would only cost time.
+        let exits = if ending == Ending::None { "exits_twice" } else { "exits" };
+        self.await_reaction(&[exits, "finishes"], LONG_OUTAGE_SECONDS);
+    }
+
+    fn await_reaction(&mut self, reactions: &[&str], within: f64) {
+        let reacts = json!({ "client": self.setup.options.name, "reacts": reactions });
+        let within = seconds(within.min(LONG_OUTAGE_SECONDS).ceil());
+        self.steps.push(json!({ "expect": reacts, "within": within, "optional": true }));
+    }
+
+    /// Signals the program, ends the fault, and restores what it has stopped.
+    pub fn end(&mut self, fault: &Fault, name: &str) {
+        // A program without input would do its work again after a restart.
+        let may_restart = self.setup.options.has_input();
+        let instance = (fault.ending != Ending::None).then(|| self.affected_instance(fault, name));
+        match fault.ending {
+            Ending::Kill if may_restart => self.steps.push(json!({ "kill": instance })),
+            Ending::Stop => {
+                self.steps.push(json!({ "stop": instance, "wait": false }));
+                self.wait("2s");
+            }
+            Ending::Kill | Ending::None => {}
+        }
+
+        if fault.target.is_request() && !matches!(fault.outcome, Outcome::LeaderLoss | Outcome::FailsInFlight)
+        {
+            self.release(name);
+        }
+        self.resume_input();
+        self.restore(fault, name);
+        if let Some(instance) = instance.filter(|_| fault.ending == Ending::Stop && may_restart) {
+            self.start_after_grace(&instance);
+        }
+    }
+
+    fn restore(&mut self, fault: &Fault, name: &str) {
+        use Outcome::*;
+        let victim = self.victim(&fault.target, name);
+        let senders = self.setup.senders_of(&fault.target);
+        match (fault.outcome, &fault.target) {
+            // A dependency restarts by itself, and the others have been started already.
+            (Crash, Target::Dependency(_)) | (Restart, Target::Program | Target::Brokers) => {}
+            (Crash | Restart | LeaderLoss, _) => self.start_broker("brokers"),
+            (BrokerKillBefore | BrokerKillAfter, _) => {
+                self.wait(FAILOVER);
+                self.start_broker("brokers");
+            }
+            (Down, _) => {
+                self.steps.push(json!({ "start": victim }));
+                self.await_dependency();
+            }
+            (DatabaseKillBefore | DatabaseKillAfter, _) => self.await_dependency(),
+            (KillBefore | KillAfter, target)
+                if target.is_own_request() && senders != [&self.setup.options.name] =>
+            {
+                self.await_dependency();
+            }
+            (Stop, Target::Point(point)) => {
+                // If no instance has got the signal, none is killed without a grace period either.
+                self.wait(GRACE);
+                self.steps.push(json!({ "stop": point.from, "wait": false }));
+                self.start_after_grace(&json!(point.from));
+            }
+            (Frozen, _) => self.steps.push(json!({ "resume": victim })),
+            (Unreachable, _) => self.steps.push(json!({ "heal": "all" })),
+            (UnknownHost, _) => self.set_name_fault("none", &victim),
+            _ => {}
+        }
+    }
+
+    /// Returns the process that a target is, or that has got the request which its intercept has hit.
+    fn victim(&mut self, target: &Target, name: &str) -> Value {
+        match target {
+            Target::Dependency(dependency) => json!(dependency),
+            Target::AnyBroker => json!(self.drawn_broker(name)),
+            Target::Leader(topic) => json!({ "leader_of": format!("{topic}-0") }),
+            Target::Brokers => json!("brokers"),
+            _ => json!({ "receiver_of": name }),
+        }
+    }
+
+    /// Returns the instance whose request a fault has hit, or else any.
+    fn affected_instance(&mut self, fault: &Fault, name: &str) -> Value {
+        let is_program = self.setup.senders_of(&fault.target) == [&self.setup.options.name];
+        // The result that is held can be that of a command which works for the program, such as a relay.
+        let holds_result = matches!(fault.extent, Extent::UntilCommitted | Extent::UntilGivenUp);
+        let is_in_doubt = if is_program { self.setup.instances > 1 } else { holds_result };
+        if fault.target.is_request() && is_in_doubt {
+            json!({ "sender_of": name })
+        } else {
+            json!(self.instance())
+        }
+    }
+
+    fn set_name_fault(&mut self, fault: &str, broker: &Value) {
+        let clients = Vec::from_iter(self.setup.options.workers());
+        self.steps.push(json!({ "names": { "fault": fault, "of": [broker], "at": clients } }));
+    }
+
+    fn restart(&mut self, target: &Target, victim: &Value) {
+        match target {
+            Target::Program => {
+                let instance = json!(self.instance());
+                self.steps.push(json!({ "stop": instance, "wait": false }));
+                self.start_after_grace(&instance);
+            }
+            Target::Brokers => {
+                for broker in BROKERS {
+                    self.steps.push(json!({ "stop": broker }));
+                    self.start_broker(broker);
+                }
+            }
+            _ => self.steps.push(json!({ "stop": victim })),
+        }
+    }
+
+    /// The writes are held until the cut, because the cut also stalls the input.
+    fn lose_leader(&mut self, name: &str, leader: &Value) {
+        self.steps.push(json!({ "cut": { "between": [leader, "brokers"] } }));
+        self.release(name);
+        self.wait_between(500, 2000);
+        self.steps.extend([json!({ "kill": leader }), json!({ "heal": "all" })]);
+    }
+
+    /// The first write on each connection is held, so that others queue up behind it. The next ones of those then fail.
+    fn fail_in_flight(&mut self, fault: &Fault, name: &str) {
+        const QUEUED: &str = "queued";
+        self.wait("2s");
+
+        let times = if let Extent::Times(times) = fault.extent { times } else { 1 };
+        let mut intercept = self.conditions(&fault.target);
+        extend(&mut intercept, json!({ "times": times, "do": { "error": "NOT_LEADER_OR_FOLLOWER" } }));
+        self.intercept(QUEUED, intercept);
+        self.release(name);
+
+        self.await_hit(QUEUED, self.patience(&WRITES, REQUEST_WAIT));
+        self.wait("1s");
+        self.release(QUEUED);
+    }
+
+    /// Stops an instance and starts it later. As the first fault of a run, it has not joined by then.
+    fn join_late(&mut self) {
+        let instance = self.instance();
+        self.steps.push(json!({ "stop": instance, "wait": false }));
+        self.await_reading();
+        self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
+    }
+}

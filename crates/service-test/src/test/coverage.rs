@@ -1,0 +1,119 @@
+//! Keeps account of the gate's faults: which have a target, which have missed it, and what a PASS therefore leaves out.
+
+use std::collections::BTreeSet;
+
+use sim::runner::CensusEntry;
+
+use crate::faults::episode::Episode;
+use crate::faults::target::Target;
+use crate::planner::fallbacks::Fallbacks;
+use crate::planner::gate;
+use crate::results::Results;
+use crate::runs::Run;
+use crate::setup::Setup;
+use crate::setup::targets::{MAX_FURTHER_TARGETS, calls_at};
+
+/// A program without input has made this many requests of a kind before a fault can be expected to hit one.
+const REQUESTS_WITHOUT_INPUT: usize = 3;
+
+pub struct Coverage {
+    checks: Vec<Episode>,
+    /// The checks whose requests the program does not make without faults.
+    without_traffic: Vec<Episode>,
+    /// The calls of the runs without faults, except those with which the program starts and ends.
+    at_work: Vec<CensusEntry>,
+    pub fallbacks: Fallbacks,
+    /// The checks that have missed in every attempt, each with whether it should have hit.
+    missed: Vec<(Episode, bool)>,
+}
+
+impl Coverage {
+    pub fn new(setup: &Setup, reference: &[Run]) -> Coverage {
+        let (mut checks, without_traffic): (Vec<_>, Vec<_>) =
+            gate::checks(setup).into_iter().partition(|check| gate::has_traffic(setup, check));
+        if checks.is_empty() {
+            // The verdict needs a run, which then says that no fault has fired.
+            checks = setup.named_episodes(1);
+        }
+
+        let at_work = |run: &Run| {
+            let work = run.work();
+            calls_at(run.own_calls(), |at| work.contains(&at))
+        };
+        Coverage {
+            checks,
+            without_traffic,
+            at_work: reference.iter().flat_map(at_work).collect(),
+            fallbacks: Fallbacks::new(reference.iter().flat_map(Run::own_calls).cloned().collect()),
+            missed: Vec::new(),
+        }
+    }
+
+    pub fn checks(&self) -> &[Episode] {
+        &self.checks
+    }
+
+    /// Takes a check that has missed in a run of its own. Returns its next aim, if it has one.
+    pub fn after_miss(&mut self, check: &Episode, run: &Run) -> Option<Episode> {
+        let should_hit = self.should_hit(check, run);
+        let next = gate::aim_again(check).filter(|_| should_hit || check.is_nested);
+        if next.is_none() {
+            self.missed.push((check.clone(), should_hit));
+        }
+        next
+    }
+
+    fn should_hit(&self, check: &Episode, run: &Run) -> bool {
+        let setup = &run.setup;
+        let [fault] = &check.faults[..] else { return false };
+        if !setup.options.has_input() {
+            return setup.chances(fault, &run.trace().calls).len() >= REQUESTS_WITHOUT_INPUT;
+        }
+
+        // A service may write its results long after its input.
+        let has_results =
+            fault.target.topic().is_some_and(|topic| setup.observed.written_topics.contains(topic));
+        let calls = if has_results { &setup.observed.calls[..] } else { &self.at_work };
+        fault.target == Target::Served || !setup.chances(fault, calls).is_empty()
+    }
+
+    /// Adds what the verdict has to say about targets.
+    pub fn report(self, setup: &Setup, results: &mut Results) {
+        let name = &setup.options.name;
+        let (fallbacks, surplus) = self.fallbacks.targets();
+        let mut note = |introduction: &str, phrases: BTreeSet<String>| {
+            if !phrases.is_empty() {
+                results.coverage.push(format!("{introduction}: {}.", Vec::from_iter(phrases).join("; ")));
+            }
+        };
+        note(
+            "Faults also hit what happens only after another fault",
+            fallbacks.iter().map(|it| it.describe()).collect(),
+        );
+
+        let is_tried = |target: &&Target| {
+            fallbacks.contains(target) || self.checks.iter().any(|check| check.faults[0].target == **target)
+        };
+        let unused =
+            self.without_traffic.iter().map(|check| &check.faults[0].target).filter(|it| !is_tried(it));
+        note(
+            &format!("No fault aimed at these, which {name} did not send while it worked"),
+            unused.map(Target::describe).collect(),
+        );
+
+        let topics =
+            setup.further_topics().into_iter().skip(MAX_FURTHER_TARGETS).map(|it| Target::Writes(Some(it)));
+        let groups = setup.groups().into_iter().skip(MAX_FURTHER_TARGETS).map(|it| Target::Commits(Some(it)));
+        let surplus = topics.chain(groups).chain(surplus.into_iter().cloned());
+        note(
+            "There are too many targets, so no fault aimed at these",
+            surplus.map(|it| it.describe()).collect(),
+        );
+
+        let (required, rare): (Vec<_>, Vec<_>) =
+            self.missed.into_iter().partition(|(_, should_hit)| *should_hit);
+        let rare = rare.iter().filter_map(|(check, _)| Some(check.faults.last()?.target.describe()));
+        note("Some faults waited in vain for these", rare.collect());
+        results.missed = required.into_iter().map(|(check, _)| check).collect();
+    }
+}
