@@ -181,8 +181,10 @@ impl Run {
     /// Returns the time of a run without faults from when the program has input until the last step.
     pub fn work(&self) -> Range<f64> {
         let steps = &self.result.report.steps;
-        let first_wait =
-            steps.iter().skip(self.setup.opening_steps().len()).find(|step| step.verb == VerbKind::Expect);
+        let first_wait = steps
+            .iter()
+            .skip(self.setup.opening_steps(&self.episodes).len())
+            .find(|step| step.verb == VerbKind::Expect);
         let end_of = |step: Option<&StepReport>| step.map_or(0.0, |step| step.at_seconds);
         end_of(first_wait)..end_of(steps.last())
     }
@@ -234,7 +236,7 @@ impl Run {
         let busiest = self.own_calls().max_by_key(|calls| calls.seconds.len());
         let end = busiest.and_then(|calls| calls.seconds.last().copied()).unwrap_or(0.0);
         let mut outcomes: Vec<EpisodeOutcome> = Vec::new();
-        let mut first = self.setup.opening_steps().len();
+        let mut first = self.setup.opening_steps(&self.episodes).len();
         for script in self.episodes.iter().map(|episode| episode.script(&self.setup)) {
             let start = start_of(first + script.preamble);
             if let Some(previous) = outcomes.last_mut() {
@@ -264,7 +266,7 @@ impl Run {
     /// Returns the positions of the steps whose intercepts are faults, and have fired.
     pub fn fired_intercepts(&self) -> Vec<usize> {
         let mut positions = Vec::new();
-        let mut first = self.setup.opening_steps().len();
+        let mut first = self.setup.opening_steps(&self.episodes).len();
         for script in self.episodes.iter().map(|episode| episode.script(&self.setup)) {
             positions.extend(script.triggers.iter().flatten().map(|position| first + position));
             first += script.steps.len();
@@ -284,7 +286,8 @@ impl Run {
     /// Returns the time until which the last fault has waited for the program or the cluster.
     pub fn last_fault_seconds(&self) -> f64 {
         let faults = self.episodes.iter().flat_map(|episode| episode.script(&self.setup).steps);
-        let steps = self.setup.opening_steps().into_iter().chain(faults).zip(&self.result.report.steps);
+        let steps =
+            self.setup.opening_steps(&self.episodes).into_iter().chain(faults).zip(&self.result.report.steps);
         // The wait for the end of a long outage needs no input.
         let waits = steps.filter(|(step, _)| step.get("expect").is_some_and(|it| it.get("reacts").is_none()));
         waits.map(|(_, report)| report.at_seconds).fold(0.0, f64::max)
@@ -410,6 +413,7 @@ impl Executor {
         let programs: Vec<String> = scenario.programs().flat_map(|(client, _)| client.processes()).collect();
         outcome.report.outages.retain(|outage| !programs.contains(&outage.client));
         outcome.report.programs.values_mut().for_each(|program| program.unseen_wait = None);
+        setup.complete_report(&episodes, &mut outcome.report);
 
         Ok(Run {
             diagnoses: outcome.findings.iter().map(diagnoses).collect(),

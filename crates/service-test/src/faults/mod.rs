@@ -170,7 +170,8 @@ impl FaultKind {
                 | Pause
                 | PauseAtRequest
         );
-        !(is_rejection || is_in_doubt || is_long)
+        // A commit can be rejected while partitions move.
+        !(is_rejection || is_in_doubt || is_long || self == SecondInstance)
     }
 
     /// Returns true if the program is killed, after which its group waits until its session has timed out.

@@ -13,7 +13,7 @@ use schemas::Schema;
 use serde_json::{Value, json};
 
 use super::given::GivenOptions;
-use super::names::SHOP;
+use super::names::{SHOP, TOMBSTONES};
 use super::part::{Draft, Feed, Part};
 use super::schemas::Schemas;
 use crate::json::one_or_list;
@@ -118,6 +118,39 @@ impl Input {
         let template = &self.sources[feed.source_index].template;
         let first = if template.first > 0 { template.first + feed.index as u64 * MAX_NUMBERS } else { 0 };
         RecordTemplate { first, ..template.clone() }
+    }
+
+    /// Returns the settings of a producer of tombstones for a source, unless no key can be made for them.
+    ///
+    /// The key has the usual form, but no input has it. So a service that deletes the key's state changes no result.
+    pub fn tombstones(&self, source_index: usize) -> Option<Value> {
+        let template = &self.sources[source_index].template;
+        let unused_number = (template.first + MAX_NUMBERS - 1).to_string();
+        let usual = template.key.clone().or_else(|| (template.keys > 0).then(|| Template::new("{key}")))?;
+
+        let mut key = usual.text().replace("{key}", &format!("k{KEYS}")).replace("{number}", &unused_number);
+        for placeholder in usual.placeholders() {
+            if let Placeholder::Cycle { low, high } = placeholder {
+                key = key.replace(&format!("{{{low}..{high}}}"), &(u64::from(*high) + 1).to_string());
+            }
+        }
+        if usual.placeholders().next().is_none() {
+            if is_json(&key) {
+                return None;
+            }
+            // Two more digits suit a text, a number and hexadecimal bytes.
+            key += "11";
+        }
+
+        let encoded =
+            RecordTemplate { key: Some(Template::new(&key)), value_encoder: None, ..template.clone() };
+        templates::check_encoding(&encoded, TOMBSTONES, Some(1)).ok()?;
+
+        let mut producer = json!({ "tombstones": true, "key": key });
+        for (name, value) in &template.headers {
+            producer["headers"][name] = value.text().replace("{number}", &unused_number).into();
+        }
+        Some(producer)
     }
 
     /// Writes the templates to the settings of a producer or an HTTP client, which differ in `value_key`.

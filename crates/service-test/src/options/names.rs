@@ -8,8 +8,10 @@ pub const STDOUT: &str = "stdout";
 /// The producer of the steady input, and that of the fault `backlog`.
 pub const SHOP: &str = "shop";
 pub const BACKLOG: &str = "backlog";
-/// The client that copies the input in transactions, for the fault `aborted-input`.
+/// The client that copies the input in transactions, for the faults `aborted-input` and `offset-gaps`.
 pub const UPSTREAM: &str = "upstream";
+/// The producer of the fault `tombstone`.
+pub const TOMBSTONES: &str = "highwater-tombstones";
 
 /// Returns the name of a client or topic that exists once for each source: `shop`, `shop2` and so on.
 pub fn numbered(name: &str, source_index: usize) -> String {
@@ -43,7 +45,7 @@ pub fn client_name(command: &[String]) -> String {
 pub fn is_reserved_name(name: &str) -> bool {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let is_taken = scenario::RESERVED.into_iter().chain(["sender", "receiver"]).any(|taken| taken == name)
-        || [SHOP, BACKLOG, UPSTREAM].contains(&stem)
+        || [SHOP, BACKLOG, UPSTREAM, TOMBSTONES].contains(&stem)
         || name.starts_with("broker-")
         || name.starts_with("controller-");
     is_taken || !name.starts_with(|c: char| c.is_ascii_alphabetic())

@@ -62,7 +62,7 @@ enum Rank {
 fn family(setup: &Setup, check: &Episode) -> Family {
     use FaultKind::*;
     match check.faults[0].kind {
-        kind if setup.is_advisory(kind) => Family::Advisory,
+        kind if setup.runs_apart(kind) => Family::Advisory,
         _ if !check.is_retriable() => Family::NotRetriable,
         LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | OffsetGaps | LateDbCommit => {
             Family::Busy
@@ -148,6 +148,12 @@ pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
     sorted.sort_by_key(|check| (family(setup, check), rank(check)));
     let mut runs = Vec::new();
     for members in sorted.chunk_by(|one, next| family(setup, one) == family(setup, next)) {
+        let is_advisory = members.iter().all(|check| setup.is_advisory(check.faults[0].kind));
+        if family(setup, &members[0]) == Family::Advisory && !is_advisory {
+            runs.extend(alone(members));
+            continue;
+        }
+
         let leaders = members.iter().filter(|check| check.meets_start()).count();
         let count = members.len().div_ceil(MAX_CHECKS_PER_RUN).max(leaders);
         // Dealing them out in turn keeps their order in each run, and gives no run two leaders.
@@ -162,7 +168,8 @@ pub fn alone(checks: &[Episode]) -> Vec<Vec<Episode>> {
 
 /// Returns the plan of the run with these checks.
 pub fn trial(setup: &Setup, checks: &[Episode]) -> Trial {
-    let is_slow = checks.len() > 1 && checks.iter().all(|check| family(setup, check) != Family::Busy);
+    let has = |wanted: Family| checks.iter().any(|check| family(setup, check) == wanted);
+    let is_slow = has(Family::Advisory) || checks.len() > 1 && !has(Family::Busy);
     Trial {
         episodes: checks.to_vec(),
         setting: if is_slow { Setting::with_few_inputs(setup) } else { Setting::default() },

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::faults::episode::Episode;
 use crate::planner::Planner;
 use crate::reference::Reference;
+use crate::results::advisory::Advisory;
 use crate::results::saved::SavedRun;
 use crate::runs::Run;
 use crate::setup::observed::Expected;
@@ -32,6 +33,9 @@ pub struct RunRecord {
     /// Set if it has failed only with accepted findings.
     #[serde(default)]
     pub accepted: Option<AcceptedRun>,
+    /// Set if it has failed in a way that may be right by design.
+    #[serde(default)]
+    pub advisory: Option<Advisory>,
     /// The positions of the accepted entries whose faults it has had.
     #[serde(default)]
     pub tried_entries: Vec<usize>,
@@ -161,6 +165,7 @@ impl RunRecord {
             unfinished: report.reason.clone().filter(|_| run.is_unfinished()),
             saved: None,
             accepted: None,
+            advisory: None,
             tried_entries: Vec::new(),
             basis: None,
         }

@@ -102,7 +102,7 @@ pub fn document(run: &Run, executor: &Executor) -> Value {
         digest: run.result.report.digest.clone(),
         episodes: episodes.map(|(episode, it)| SavedEpisode::new(episode, &it.fired, &run.setup)).collect(),
         setting: run.setup.setting,
-        shifted_step: (preamble > 0).then(|| run.setup.opening_steps().len() + preamble - 1),
+        shifted_step: (preamble > 0).then(|| run.setup.opening_steps(&run.episodes).len() + preamble - 1),
         surroundings: Surroundings::of(&scenario, executor.build()),
     };
     document[KEY] = reports::json::to_value(&failure);

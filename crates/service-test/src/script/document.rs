@@ -11,7 +11,7 @@ use crate::faults::episode::Episode;
 use crate::faults::fault::LONG_OUTAGE_SECONDS;
 use crate::faults::target::Target;
 use crate::json::{one_or_list, seconds};
-use crate::options::names::{BACKLOG, BROKERS, SHOP, STDOUT, UPSTREAM, numbered};
+use crate::options::names::{BACKLOG, BROKERS, SHOP, STDOUT, numbered};
 use crate::options::part::{Draft, Feed, Part, Sink, Source};
 use crate::setup::model::Model;
 use crate::setup::observed::Expected;
@@ -19,7 +19,6 @@ use crate::setup::pace::{DEFAULT_WITHIN, FEW_INPUTS};
 use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::{ReferenceRun, Setup};
 
-const UPSTREAM_TOPIC: &str = "highwater-upstream";
 /// The time for which a program gets input in the first run without faults, in seconds. It outlasts an automatic commit.
 const REFERENCE_SECONDS: f64 = 8.0;
 /// The error of the clients' clocks in a survey: 25 h, 7 min and 11 s, which changes every part of a date and a time.
@@ -39,20 +38,9 @@ impl Setup {
         let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
         let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
         let mut topics = self.observed.topics.clone();
-        let mut clients = json!({});
-        for feed in &feeds {
-            let Source::Topic(topic) = &feed.source else { continue };
-            let upstream_topic = numbered(UPSTREAM_TOPIC, feed.source_index);
-            let mut producer = feed.pacing();
-            producer["topic"] = json!(if has(FaultKind::AbortedInput) { &upstream_topic } else { topic });
-            clients[&feed.name] = json!({ "producer": producer });
-            if has(FaultKind::AbortedInput) && !topics.contains(&upstream_topic) {
-                clients[numbered(UPSTREAM, feed.source_index)] = upstream(&upstream_topic, topic);
-                topics.push(upstream_topic);
-            }
-        }
+        let mut clients = self.input_clients(&feeds, episodes, &mut topics);
         clients[&self.options.name] = self.program(&feeds);
-        let mut steps = self.opening_steps();
+        let mut steps = self.opening_steps(episodes);
         steps.extend(episodes.iter().flat_map(|episode| episode.script(self).steps));
         match self.reference {
             Some(run) => steps.extend(self.reference_steps(run, &feeds)),
@@ -100,11 +88,12 @@ impl Setup {
             document["limit"] = "12h".into();
         }
         if self.has_share_group() {
-            share::configure(&mut document, &self.options.name);
+            share::configure(&mut document);
         }
         let mut draft = Draft { options: &self.options, feeds, document };
         self.setting.edit(&mut draft);
         self.options.parts().for_each(|part| part.edit(&mut draft));
+        self.add_circumstances(&mut draft, episodes);
         if self.reference.is_some_and(|run| run.survey.is_some()) && !self.options.is_live {
             shift_clocks(&mut draft.document);
         }
@@ -119,12 +108,13 @@ impl Setup {
     }
 
     /// Returns the steps before the first fault.
-    pub fn opening_steps(&self) -> Vec<Value> {
+    pub fn opening_steps(&self, episodes: &[Episode]) -> Vec<Value> {
         let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"));
         writer.steps.extend(self.setting.step(&self.options.name));
         if self.has_share_group() {
-            writer.start_share_consumer();
+            writer.configure_share_groups();
         }
+        writer.steps.extend(self.start_of_program(episodes));
         if !self.options.warms_up {
             return writer.steps;
         }
@@ -324,11 +314,4 @@ fn shift_clocks(document: &mut Value) {
     let shifts: Vec<Value> =
         clients.map(|(name, _)| json!({ "clock": { "node": name, "step": SURVEY_CLOCK } })).collect();
     document["steps"].as_array_mut().expect("a scenario has steps").splice(0..0, shifts);
-}
-
-fn upstream(from: &str, to: &str) -> Value {
-    json!({ "transactional": {
-        "from": from, "to": to, "group": from, "transaction_size": 10, "abort_every": 3,
-        "restart": "1s", "config": { "auto.offset.reset": "earliest" },
-    } })
 }

@@ -27,8 +27,8 @@ pub fn note(setup: &Setup) -> Option<String> {
     })
 }
 
-/// Adds the brokers' settings, and leaves the program's start to [`FaultWriter::start_share_consumer`].
-pub(super) fn configure(document: &mut Value, program: &str) {
+/// Adds the brokers' settings.
+pub(super) fn configure(document: &mut Value) {
     let config = json!({
         "share.coordinator.state.topic.num.partitions": 3,
         "group.share.session.timeout.ms": SESSION_MS,
@@ -37,17 +37,16 @@ pub(super) fn configure(document: &mut Value, program: &str) {
         "group.share.min.heartbeat.interval.ms": HEARTBEAT_MS,
     });
     extend(&mut document["cluster"]["config"], config);
-    document["clients"][program]["program"]["start"] = "later".into();
 }
 
 impl FaultWriter<'_> {
-    pub(super) fn start_share_consumer(&mut self) {
+    /// These steps must precede the program's start.
+    pub(super) fn configure_share_groups(&mut self) {
         let tool = format!("kafka-configs --bootstrap-server {}:9092", BROKERS[0]);
         let config = GROUP_CONFIG.join(",");
         for group in &self.setup.observed.share_groups {
             let entity = format!("--entity-type groups --entity-name {}", shell_quote(group));
             self.steps.push(json!({ "command": format!("{tool} --alter {entity} --add-config {config}") }));
         }
-        self.steps.push(json!({ "start": self.setup.options.name }));
     }
 }

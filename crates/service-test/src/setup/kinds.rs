@@ -49,6 +49,12 @@ impl Setup {
             && !self.options.chosen.contains(&kind)
     }
 
+    /// Returns true if this kind shares no run with ordinary faults, because its failure may be only an advisory.
+    pub fn runs_apart(&self, kind: FaultKind) -> bool {
+        matches!(kind, FaultKind::SecondInstance | FaultKind::Tombstone)
+            || kind == FaultKind::OffsetGaps && self.options.same_state
+    }
+
     /// Returns true if `--skip` names a kind that this fault resembles.
     pub fn skips_like(&self, fault: &Fault) -> bool {
         fault.resembles().iter().any(|kind| self.options.skipped.contains(kind))
@@ -139,11 +145,11 @@ impl Setup {
         let first = named[(index % count) as usize];
         let mut rng = derive(seed, "test/kinds");
         let mut kinds = vec![(first, round)];
-        if round > 0 && self.options.has_input() {
+        if round > 0 && self.options.has_input() && !self.runs_apart(first) {
             let second = named[rng.below(count) as usize];
             let is_once_only =
                 matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
-            if !is_once_only || second != first {
+            if !self.runs_apart(second) && (!is_once_only || second != first) {
                 kinds.insert(usize::from(second != FaultKind::KillAtStart), (second, rng.below(FORMS)));
             }
             let can_start =
@@ -178,7 +184,10 @@ impl FaultKind {
             KillAtStart if options.warms_up => Some("a start without --warm-up"),
             SecondInstance if options.instances > 1 => Some("--instances 1"),
             BrokerDown | LeaderChange if !options.has_delivery() => Some("--from TOPIC or --to TOPIC"),
-            Rebalance if !options.consumes() => Some(NEEDS_INPUT),
+            Rebalance | SecondInstance | Tombstone if !options.consumes() => Some(NEEDS_INPUT),
+            Tombstone if (0..options.from.len()).all(|source| options.input.tombstones(source).is_none()) => {
+                Some("a --key with a placeholder")
+            }
             _ if needs_input && !options.has_input() => Some(NEEDS_INPUT),
             _ => {
                 let lacks =

@@ -11,6 +11,7 @@ use super::session::Session;
 use crate::faults::episode::Episode;
 use crate::planner::gate::{self, Doubt};
 use crate::planner::trace::Trial;
+use crate::results::advisory::has_exited_at_tombstone;
 use crate::runs::{Run, Stop};
 use crate::saved_failure::folder::KeptFailure;
 use crate::saved_failure::{RETIMINGS, seed_of_timing};
@@ -171,6 +172,9 @@ impl<'a, 'b> Gate<'a, 'b> {
             return self.judge_alone(check, run);
         }
         let run = if run.has_passed() { self.session.confirm_unshrunk(run)? } else { run };
+        if run.kinds().all(|kind| run.setup.is_advisory(kind)) {
+            return self.judge_advisories(batch, run);
+        }
         if !run.has_passed() {
             self.find_cause(batch, run)?;
             return Ok(VecDeque::new());
@@ -191,6 +195,19 @@ impl<'a, 'b> Gate<'a, 'b> {
         let mut groups = gate::group(&self.session.test.setup, &together);
         groups.extend(gate::alone(&alone));
         Ok(self.batches(groups, true))
+    }
+
+    /// Records the run of tombstones and a second instance. Returns a run for each check that it has not decided.
+    fn judge_advisories(&mut self, batch: &Batch, run: Run) -> Result<VecDeque<Batch>, Stop> {
+        let undecided: &[Episode] = if run.has_passed() {
+            &[]
+        } else if has_exited_at_tombstone(&run) {
+            &batch.checks[1..]
+        } else {
+            return Ok(self.batches(gate::alone(&batch.checks), true));
+        };
+        self.session.finish(run)?;
+        Ok(self.batches(gate::alone(undecided), true))
     }
 
     /// Records the verdict of a run with one check, or aims that check again if it has missed.

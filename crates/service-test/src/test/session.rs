@@ -20,6 +20,7 @@ use crate::findings;
 use crate::planner::Planner;
 use crate::reference::Reference;
 use crate::results::advice::advice;
+use crate::results::advisory::{Advisory, has_exited_at_tombstone};
 use crate::results::record::{AcceptedRun, Basis, RunRecord};
 use crate::results::saved::SavedRun;
 use crate::runs::{Run, Stop};
@@ -137,6 +138,8 @@ impl<'a> Session<'a> {
     pub fn is_routine(&self, run: &Run) -> bool {
         if run.has_passed() {
             self.reference.supports(run)
+        } else if Advisory::of(run).is_some() {
+            run.is_unfinished() || !self.is_new_advisory(run)
         } else {
             run.is_unfinished() || self.is_known_failure(run) || self.is_accepted_again(run)
         }
@@ -145,7 +148,11 @@ impl<'a> Session<'a> {
     /// Returns true if a routine run may still be saved to a file.
     pub fn may_save(&self, run: &Run) -> bool {
         let is_first_unfinished = run.is_unfinished() && self.test.results.unfinished.is_empty();
-        is_first_unfinished || !self.new_crashes(run).is_empty()
+        is_first_unfinished || self.is_new_advisory(run) || !self.new_crashes(run).is_empty()
+    }
+
+    fn is_new_advisory(&self, run: &Run) -> bool {
+        Advisory::of(run).is_some_and(|advisory| !self.test.results.advisories.contains_key(&advisory.fault))
     }
 
     /// Returns true if a run has the findings of one that was shrunk and accepted, and all of its faults.
@@ -191,7 +198,7 @@ impl<'a> Session<'a> {
     /// Records a run with a confirmed verdict. A new failure ends the test, unless the user wants it to go on.
     pub fn finish(&mut self, run: Run) -> Result<(), Stop> {
         let accepted = findings::accepting(&self.test.team.accepted, &run);
-        if run.has_failed() && accepted.is_none() {
+        if run.has_failed() && accepted.is_none() && Advisory::of(&run).is_none() {
             self.failures += 1;
             if !self.test.schedule.keep_going {
                 return Err(Stop::failed(run));
@@ -208,6 +215,11 @@ impl<'a> Session<'a> {
 
     /// Saves a run if it shows something that no saved run does.
     fn save(&mut self, run: &Run) -> Option<SavedRun> {
+        if Advisory::of(run).is_some() {
+            // Most services exit at a tombstone. Their error says enough, so their gates leave no files.
+            let is_worth_saving = self.is_new_advisory(run) && !has_exited_at_tombstone(run);
+            return is_worth_saving.then(|| SavedRun::new(run, &self.test.executor));
+        }
         if run.is_unfinished() {
             return self.test.results.unfinished.is_empty().then(|| SavedRun::new(run, &self.test.executor));
         }
@@ -278,8 +290,14 @@ impl<'a> Session<'a> {
         let entries = self.test.team.accepted.iter().enumerate();
         let tried_entries =
             entries.filter(|(_, entry)| entry.is_tried_by(&faults)).map(|(index, _)| index).collect();
-        let record =
+        let mut record =
             RunRecord { saved, basis, accepted, tried_entries, ..RunRecord::new(run, self.test.plan.shard) };
+        match Advisory::of(run) {
+            Some(_) if record.accepted.is_some() => record.crashes.clear(),
+            Some(advisory) => advisory.replace_failure(&mut line, &mut record),
+            None => {}
+        }
+
         if self.test.is_gate {
             self.held.push((line, record));
             return Ok(());
@@ -289,6 +307,9 @@ impl<'a> Session<'a> {
 }
 
 fn shrink_failure(test: &Test, saved_failures: &SavedFailures, run: Run) -> Run {
+    if Advisory::of(&run).is_some() {
+        return run;
+    }
     let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !test.setup.options.is_live) else {
         return run;
     };

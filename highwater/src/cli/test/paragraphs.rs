@@ -21,7 +21,7 @@ impl Summary<'_> {
     pub fn warnings(&self, is_verbose: bool) -> String {
         let text =
             if self.is_gate && !is_verbose { self.brief_warnings() } else { self.full_warnings(is_verbose) };
-        text + &self.unfinished_runs() + &self.accepted_paragraphs()
+        text + &self.unfinished_runs() + &self.accepted_paragraphs() + &self.advisory_paragraphs(is_verbose)
     }
 
     /// Renders a few lines for each of the first warnings and crashes, so that the gate's report fits a screen.
@@ -135,7 +135,7 @@ impl Summary<'_> {
     }
 
     /// Says how a team keeps a failure in its gate, or accepts it.
-    fn next_steps(&self, saved: &SavedRun) -> String {
+    pub fn next_steps(&self, saved: &SavedRun) -> String {
         let mut text = String::new();
         if saved.kept_as.is_none() && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
             let folder = &self.team.failures_folder;
@@ -144,16 +144,21 @@ impl Summary<'_> {
             let command = format!("mkdir -p {} && mv {} {target}", quote_path(folder), quote_path(&file));
             text += &format!("  To keep it in the gate:\n    {command}\n");
         }
-        if !saved.entries.is_empty() {
+        text + &self.how_to_accept(&saved.entries)
+    }
+
+    pub fn how_to_accept(&self, entries: &[String]) -> String {
+        let mut text = String::new();
+        if !entries.is_empty() {
             let file = self.team.accepted_file.display();
             text += &format!("  To accept it, add this to the list in {file}, with a reason:\n");
-            text.extend(saved.entries.iter().map(|entry| format!("    {entry},\n")));
+            text.extend(entries.iter().map(|entry| format!("    {entry},\n")));
         }
         text
     }
 
     /// Renders the faults and the setting of a saved run, and the command that repeats it.
-    fn origin(&self, saved: &SavedRun) -> String {
+    pub fn origin(&self, saved: &SavedRun) -> String {
         let bug =
             saved.library_bug.iter().map(|bug| hanging("  ", &format!("This looks like a known bug: {bug}")));
         let mut text: String = bug.collect();
@@ -213,7 +218,7 @@ fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
 }
 
-fn first_sentence(text: &str) -> &str {
+pub fn first_sentence(text: &str) -> &str {
     let line = first_line(text);
     line.find(". ").map_or(line, |end| &line[..=end])
 }

@@ -195,7 +195,9 @@ fn suite(summary: &Summary<'_>) -> Suite {
     });
     let accepted =
         summary.accepted_findings().into_iter().map(|(seed, text)| remark("accepted", seed, &text));
-    suite.cases.extend(warnings.chain(crashes).chain(accepted).zip(1..).map(|(warning, number)| Case {
+    let advisories = summary.advisories().map(|(seed, fault, text)| remark(fault, seed, &text));
+    let remarks = warnings.chain(crashes).chain(accepted).chain(advisories);
+    suite.cases.extend(remarks.zip(1..).map(|(warning, number)| Case {
         name: format!("warning {number} about {name}: {}", warning.rule),
         seconds: 0.0,
         line: 1,

@@ -232,7 +232,8 @@ impl Summary<'_> {
         });
         let accepted =
             self.accepted_findings().into_iter().map(|(seed, text)| format!("accepted, seed {seed}: {text}"));
-        self.lines().into_iter().chain(accepted).chain(crashes).chain(habits).collect()
+        let advisories = self.advisories().map(|(seed, _, text)| format!("advisory, seed {seed}: {text}"));
+        self.lines().into_iter().chain(accepted).chain(advisories).chain(crashes).chain(habits).collect()
     }
 
     fn qualification(&self) -> Option<String> {
@@ -256,7 +257,9 @@ impl Summary<'_> {
             .or(basis.needs_equal_partitions.then(|| "only with equally many partitions".to_owned()));
         let accepted = self.results.accepted.len() as u64;
         let accepted = (accepted > 0).then(|| counted(accepted, "accepted finding"));
-        let all: Vec<String> = accepted.into_iter().chain(limit).chain(partitions).chain(crashes).collect();
+        let advisories = self.results.advisories.values().map(|(_, advisory)| advisory.limit.clone());
+        let all: Vec<String> =
+            accepted.into_iter().chain(limit).chain(partitions).chain(crashes).chain(advisories).collect();
         match self.status() {
             Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
             Status::Unfinished if !self.results.missed.is_empty() => {
@@ -362,6 +365,7 @@ impl Summary<'_> {
             "gate": self.is_gate,
             "saved_failures": self.results.saved_failures,
             "accepted": self.accepted_json(),
+            "advisories": self.advisories_json(),
         });
         service_test::json::extend(&mut document, rest);
         document
