@@ -11,7 +11,6 @@ use crate::faults::episode::Episode;
 use crate::faults::fault::{Extent, Fault};
 use crate::faults::table::{Class, InGate, TABLE};
 use crate::faults::target::Target;
-use crate::script::writer::START_WAIT;
 use crate::setup::Setup;
 use crate::setup::targets::{MAX_FURTHER_TARGETS, calls_at, subjects};
 
@@ -92,7 +91,7 @@ impl Fallbacks {
                 let Some(first) = setup.chances(&fault, &cause.calls).into_iter().reduce(f64::min) else {
                     continue;
                 };
-                let wait = (first - cause.start).ceil() + START_WAIT;
+                let wait = (first - cause.start).ceil() + setup.start_wait();
                 // The cause may lead to a single request.
                 let faults = vec![cause.fault.clone(), Fault { wait, skip: 0, ..fault }];
                 let stream = (FIRST_SEED + episodes.len() as u64, 0);

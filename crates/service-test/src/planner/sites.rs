@@ -13,7 +13,7 @@ use crate::faults::episode::Episode;
 use crate::faults::fault::Fault;
 use crate::faults::outcome::Outcome;
 use crate::faults::point::{Point, api_named};
-use crate::script::writer::{REQUEST_WAIT, START_WAIT};
+use crate::script::writer::REQUEST_WAIT;
 use crate::setup::Setup;
 
 /// The most sites that a point keeps. Earlier ones have simpler causes.
@@ -72,13 +72,13 @@ impl Sites {
             if working > 0 && setup.options.has_input() {
                 known.is_steady = true;
                 // The call is sure to come, but the program may still be recovering from the previous episode.
-                known.add(site(Vec::new(), false, working, START_WAIT));
+                known.add(site(Vec::new(), false, working, setup.start_wait()));
             } else if starting + working > 0 && !setup.options.warms_up {
                 known.add(site(
                     Vec::new(),
                     true,
                     starting + working,
-                    START_WAIT.min(calls.seconds[0] + REQUEST_WAIT),
+                    setup.start_wait().min(calls.seconds[0] + REQUEST_WAIT),
                 ));
             } else if setup.options.has_input() && setup.observed.kinds.contains(&FaultKind::Restart) {
                 known.add(site(

@@ -18,9 +18,6 @@ use crate::setup::Setup;
 
 /// The longest wait for a commit. Kafka Streams commits every 30 s, and Kafka Connect every 60 s.
 pub const COMMIT_WAIT: f64 = 65.0;
-/// The longest wait for the program to read. A restarted member waits until the session of its predecessor, 45 s by
-/// default, and its transaction, 60 s by default, have timed out.
-pub const START_WAIT: f64 = 90.0;
 /// The longest wait for a request that a working program sends all the time.
 pub const REQUEST_WAIT: f64 = 10.0;
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
@@ -71,11 +68,13 @@ impl<'a> FaultWriter<'a> {
             READING,
             json!({ "api": "HttpRequest", "from": CALLER, "to": program, "do": { "delay": "1ms" } }),
         );
-        self.await_hit(READING, START_WAIT);
+        self.await_hit(READING, self.setup.start_wait());
         // A service may listen long before it works. If it never does, the first run must say so soon.
         if self.setup.reference.is_none() {
             let accepts = json!({ "client": CALLER, "acked": { "at_least": 1 } });
-            self.steps.push(json!({ "expect": accepts, "within": seconds(START_WAIT), "optional": true }));
+            self.steps.push(
+                json!({ "expect": accepts, "within": seconds(self.setup.start_wait()), "optional": true }),
+            );
         }
         self.wait_between(500, 3000);
     }

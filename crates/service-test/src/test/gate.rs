@@ -144,13 +144,14 @@ impl<'a, 'b> Gate<'a, 'b> {
 
     /// Makes runs side by side, and returns them in order, up to the first that has failed.
     fn run_until_failure(&mut self, trials: Vec<(u64, Trial)>) -> Result<Vec<Run>, Stop> {
-        let Session { test, listener, .. } = &mut *self.session;
+        let Session { test, listener, unrecorded, .. } = &mut *self.session;
         let count = trials.len() as u64;
         let trial = move |number: u64| trials[number as usize].clone();
 
         let mut runs: Vec<Run> = Vec::new();
         let collect = |run: Run| {
             if !runs.last().is_some_and(Run::has_failed) {
+                unrecorded.extend(run.has_passed().then(|| run.clone()));
                 runs.push(run);
                 self.done += 1;
                 listener.on_progress(self.done, self.planned);

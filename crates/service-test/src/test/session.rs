@@ -43,6 +43,8 @@ pub struct Session<'a> {
     pub planner: Planner,
     /// The number of failed runs so far that were not accepted.
     pub failures: u64,
+    /// The runs of the gate that have passed, and wait for their comparison with the reference.
+    pub unrecorded: Vec<Run>,
     reference: Reference,
     saved_failures: SavedFailures,
     saved_crashes: BTreeSet<(String, bool)>,
@@ -64,6 +66,7 @@ impl<'a> Session<'a> {
             test,
             listener,
             failures: 0,
+            unrecorded: Vec::new(),
             saved_failures: BTreeMap::new(),
             saved_crashes: BTreeSet::new(),
             saved_seeds: BTreeSet::new(),
@@ -82,7 +85,13 @@ impl<'a> Session<'a> {
                 session.record(&run, Some(saved), None)?;
                 StopReason::Stopped
             }
-            Err(Stop::Early(reason)) => reason,
+            Err(Stop::Early(reason)) => {
+                // Such a test never passes, so it can count these runs among what it has tried.
+                for run in std::mem::take(&mut session.unrecorded) {
+                    session.record(&run, None, None)?;
+                }
+                reason
+            }
             Err(Stop::Error(message)) => return Err(message),
             Err(Stop::Bug { seed, error, scenario }) => {
                 return Err(session.listener.on_bug(session.test, seed, &error, &scenario));
@@ -272,6 +281,8 @@ impl<'a> Session<'a> {
         saved: Option<SavedRun>,
         accepted: Option<Vec<usize>>,
     ) -> Result<(), String> {
+        self.unrecorded.retain(|other| other.seed() != run.seed());
+
         let basis = Some(self.basis()).filter(|basis| self.last_basis.as_ref() != Some(basis));
         if basis.is_some() {
             self.last_basis.clone_from(&basis);
