@@ -213,8 +213,13 @@ fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario(
 
     let output = highwater(dir.path(), "audit saved.json -q --junit a.xml --sarif a.sarif --html pages");
     let text = String::from_utf8(output.stdout).unwrap();
-    assert!(text.starts_with("Difference: k.yaml:4: Kafka 3.5 with ZooKeeper"), "{text}");
-    assert!(text.ends_with("CONDITIONAL PASS: 14 runs; 1 difference from the real cluster\n"), "{text}");
+    assert!(text.starts_with("Difference (approximation): k.yaml:4: Kafka 3.5 with ZooKeeper"), "{text}");
+    assert!(
+        text.ends_with(
+            "CONDITIONAL PASS: 14 runs; 1 difference from the real cluster; presumes a cluster that starts\n"
+        ),
+        "{text}"
+    );
     assert_eq!(output.status.code(), Some(0));
     for file in ["a.xml", "a.sarif", "pages/index.html"] {
         let content = std::fs::read_to_string(dir.path().join(file)).unwrap();

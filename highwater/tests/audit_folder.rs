@@ -8,14 +8,14 @@ use serde_json::Value;
 const COMPOSE: &str = "services:\n  kafka:\n    image: apache/kafka:4.1.0\n";
 
 /// Returns the exit code, standard output and standard error of a line that begins with `highwater`.
-fn run(dir: &Path, line: &str) -> (i32, String, String) {
+pub fn run(dir: &Path, line: &str) -> (i32, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
     let output = command.args(line.split_whitespace().skip(1)).current_dir(dir).output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     (output.status.code().unwrap(), stdout, stderr)
 }
 
-fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+pub fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     for (name, text) in files {
         let path = dir.path().join(name);

@@ -5,6 +5,7 @@
 mod audit;
 mod audit_files;
 mod audit_folder;
+mod audit_verdict;
 #[cfg(unix)]
 mod broker;
 mod causes;

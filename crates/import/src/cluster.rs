@@ -6,6 +6,7 @@ use super::model::{ANONYMOUS, Server, ServerAlias, Setting, Topic};
 use super::quorums::Members;
 use super::remark::Remarks;
 use super::{ImportError, Location, settings, version};
+use crate::rules;
 
 /// First id that ZooKeeper generates for brokers without one.
 const FIRST_GENERATED_ID: i32 = 1001;
@@ -86,7 +87,7 @@ impl Cluster {
         }
         let zookeepers = zookeepers(&members, &nodes);
         let controllers = controllers(&members, &nodes, zookeepers, remarks)?;
-        let version = version::of_cluster(&members.servers, zookeepers > 0, remarks);
+        let version = version::of_cluster(&members.servers, &members.topics, zookeepers > 0, remarks);
         check_cluster_ids(&members.servers, zookeepers > 0, remarks);
         check_volumes(&members.servers, remarks);
         let mut common = common(&mut nodes);
@@ -128,7 +129,7 @@ fn id(members: &Members, index: usize, taken: &BTreeSet<i32>, remarks: &mut Rema
             let reason = format!(
                 "another server has the id {old}, so only one of them can join; in the scenario, this one has {id}"
             );
-            remarks.defect(&setting.location, setting.written, reason);
+            remarks.defect(rules::DUPLICATE_ID, &setting.location, setting.written, reason);
             id
         }
         _ => {
@@ -164,7 +165,12 @@ fn controllers(
     let mut count = if zookeepers > 0 { zookeepers } else { missing_voters(members, nodes, remarks) };
     if count == 0 && !nodes.iter().any(|node| node.controller) {
         let reason = "the files have no controller; one was added";
-        remarks.difference(&Location::file(&location.file), "controllers", reason);
+        remarks.difference(
+            rules::UNREAD_NODES.with(rules::CONTROLLERS),
+            &Location::file(&location.file),
+            "controllers",
+            reason,
+        );
         count = 1;
     }
     let ids = (FIRST_CONTROLLER_ID..).filter(|id| nodes.iter().all(|node| node.id != *id));
@@ -196,14 +202,14 @@ fn missing_voters(members: &Members, nodes: &[Node], remarks: &mut Remarks) -> u
             && voters.contains(&node.id) != node.controller
         {
             let reason = "exactly the nodes with the controller role must be voters, so Kafka does not start";
-            remarks.defect(&setting.location, format!("node {}", node.id), reason);
+            remarks.defect(rules::WRONG_VOTERS, &setting.location, format!("node {}", node.id), reason);
         }
         if !has_own_id
             && node.controller
             && voters.len() < nodes.iter().filter(|node| node.controller).count()
         {
             let reason = "it lists fewer voters than there are controllers, and the others do not start";
-            remarks.defect(&setting.location, &setting.written, reason);
+            remarks.defect(rules::WRONG_VOTERS, &setting.location, &setting.written, reason);
         }
         longest = longest.into_iter().chain([(setting, voters.len())]).max_by_key(|(_, count)| *count);
     }
@@ -213,7 +219,12 @@ fn missing_voters(members: &Members, nodes: &[Node], remarks: &mut Remarks) -> u
         let reason = format!(
             "{missing} of {voters} voters are not in the files, and were added as separate controllers"
         );
-        remarks.difference(&setting.location, setting.written.clone(), reason);
+        remarks.difference(
+            rules::UNREAD_NODES.with(rules::BROKERS),
+            &setting.location,
+            setting.written.clone(),
+            reason,
+        );
     }
     missing
 }
@@ -224,7 +235,7 @@ fn check_cluster_ids(servers: &[Server], uses_zookeeper: bool, remarks: &mut Rem
     let Some(first) = ids.next() else { return };
     if let Some(other) = ids.find(|other| other.value != first.value) {
         let reason = "the nodes get different cluster ids, so they form no cluster; give all the same one";
-        remarks.defect(&other.location, other.written.clone(), reason);
+        remarks.defect(rules::WRONG_CLUSTER_ID, &other.location, other.written.clone(), reason);
     }
 }
 
@@ -236,10 +247,10 @@ fn check_volumes(servers: &[Server], remarks: &mut Remarks) {
         };
         if server.has_uncertain_volume || other.has_uncertain_volume {
             let reason = "a variable in its volume is not set, and without it another server has the same log directory; pass the file that sets it";
-            remarks.difference(&server.location, &server.names[0], reason);
+            remarks.difference(rules::UNSET_VARIABLE, &server.location, &server.names[0], reason);
         } else {
             let reason = "another server has its logs in the same directory of the same volume, so this one does not start";
-            remarks.defect(&server.location, &server.names[0], reason);
+            remarks.defect(rules::SHARED_LOGS, &server.location, &server.names[0], reason);
         }
     }
 }
@@ -297,7 +308,12 @@ fn topics(members: Members, nodes: &[Node], remarks: &mut Remarks) -> Vec<Topic>
                 "Kafka rejects it, because it needs {replicas} brokers and the cluster has {brokers}"
             );
             let location = topic.replicas_source.as_ref().map_or(&topic.location, |source| &source.location);
-            remarks.defect(location, format!("topic {}", topic.name), reason);
+            remarks.defect(
+                rules::REJECTED_TOPIC.of_topic(&topic.name),
+                location,
+                format!("topic {}", topic.name),
+                reason,
+            );
         }
         replicas <= brokers
     });

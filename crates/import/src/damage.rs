@@ -2,6 +2,7 @@
 
 use crate::Location;
 use crate::remark::Remarks;
+use crate::rules;
 
 /// The state of a partition, as a real cluster has described it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,15 +23,24 @@ impl PartitionState {
         remarks: &mut Remarks,
     ) {
         let min_isr = min_isr.and_then(|value| value.trim().parse().ok()).unwrap_or(1);
-        let reason = if !self.has_leader {
-            "no leader, so nothing can be written or read; start the broker that was last in sync"
+        let (rule, reason) = if !self.has_leader {
+            (
+                rules::NO_LEADER,
+                "no leader, so nothing can be written or read; start the broker that was last in sync",
+            )
         } else if self.isr.len() < self.replicas.len().min(min_isr) {
-            "fewer replicas in sync than min.insync.replicas, so acks=all is refused; bring the others back"
+            (
+                rules::BELOW_MIN_ISR,
+                "fewer replicas in sync than min.insync.replicas, so acks=all is refused; bring the others back",
+            )
         } else if self.replicas.iter().any(|id| !self.isr.contains(id)) {
-            "not all replicas are in sync, so the next fault is not the first; bring them back, and audit again"
+            (
+                rules::OUT_OF_SYNC,
+                "not all replicas are in sync, so the next fault is not the first; bring them back, and audit again",
+            )
         } else {
             return;
         };
-        remarks.defect(location, name, reason);
+        remarks.defect(rule, location, name, reason);
     }
 }

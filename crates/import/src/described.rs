@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{Inventory, Topic};
 use super::unread::{Harmless, report_key};
-use super::{ImportError, Location, PartitionState, RemarkKind, Source};
+use super::{ImportError, Location, PartitionState, Source};
+use crate::rules;
 
 const HELP: &str = "save the whole output of: kafka-topics --bootstrap-server HOST --describe";
 /// The only field that can follow a topic's settings.
@@ -48,12 +49,18 @@ impl Open {
     fn add(&mut self, partition: &Partition, location: &Location, inventory: &mut Inventory) {
         let remarks = &mut inventory.remarks;
         if partition.is_reassigned {
-            remarks.difference(location, "a reassignment", "the scenario begins after it has completed");
+            remarks.difference(
+                rules::REASSIGNMENT,
+                location,
+                "a reassignment",
+                "the scenario begins after it has completed",
+            );
         }
 
         let name = format!("{}-{}", self.topic.name, partition.index);
         if self.replicas.insert(partition.index, partition.final_replicas.clone()).is_some() {
             remarks.difference(
+                rules::AMBIGUOUS.of_topic(&self.topic.name),
                 location,
                 name.clone(),
                 "listed more than once, and only the last line counts",
@@ -76,6 +83,7 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
             if line.field(DELETED) == Some("true") {
                 let subject = format!("topic {}", line.required("Topic")?);
                 inventory.remarks.difference(
+                    rules::ASSUMED_TOPIC.of_topic(line.required("Topic")?),
                     &line.location,
                     subject,
                     "marked for deletion, but kept in the scenario",
@@ -104,7 +112,12 @@ pub fn read(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Import
         }
         if !names.insert(topic.name.clone()) {
             let reason = "described more than once, and only the first description counts";
-            inventory.remarks.difference(&topic.location, format!("topic {}", topic.name), reason);
+            inventory.remarks.difference(
+                rules::AMBIGUOUS.of_topic(&topic.name),
+                &topic.location,
+                format!("topic {}", topic.name),
+                reason,
+            );
         }
         inventory.topics.push(topic.with_assignment(replicas.into_values().collect()));
     }
@@ -124,7 +137,7 @@ fn report_unread(lines: &[Line<'_>], inventory: &mut Inventory) {
             let is_damage = follows_settings || DAMAGE_SIGNS.iter().any(|sign| line.text.contains(sign));
             let reason = "not read as part of a topic's description".to_owned();
             inventory.remarks.add(
-                RemarkKind::difference_if(is_damage),
+                is_damage.then_some(rules::UNREAD_FILE),
                 &line.location,
                 "other lines".to_owned(),
                 reason,

@@ -5,16 +5,18 @@ use std::rc::Rc;
 use super::kubernetes::{self, helm};
 use super::model::Inventory;
 use super::recognise::charts::{self, Dependency, Installation};
-use super::recognise::{Content, Recognised, recognise, text, unsupported};
+use super::recognise::{Content, Recognised, Syntax, recognise, text, unsupported};
 use super::remark::Remarks;
 use super::variables::Variables;
 use super::yaml::Node;
 use super::{
-    EXPECTED_FILES, ImportError, Location, Options, Project, Source, compose, described, properties, quorums,
-    running, terraform,
+    EXPECTED_FILES, ImportError, Location, Options, Project, Source, compose, described, files, properties,
+    quorums, rendering, running, terraform,
 };
+use crate::rules;
 
 const HELM: &str = "values for Helm";
+const RESOURCE: &str = "a Kubernetes resource";
 
 /// What the readers get.
 #[derive(Clone, Default)]
@@ -24,12 +26,18 @@ pub struct Inputs<'a> {
     pub helm_values: Vec<Rc<Node>>,
     /// The major version of that chart, if a file names it.
     pub chart_version: Option<u32>,
+    /// The command that renders the chart with these values.
+    pub render: Option<String>,
     pub descriptions: Vec<Source<'a>>,
     pub remarks: Remarks,
     pub compose: Vec<Source<'a>>,
     properties: Vec<Source<'a>>,
     terraform: Vec<Source<'a>>,
     variables: Variables,
+    /// The files of those variables.
+    pub variable_files: Vec<&'a str>,
+    /// The folder of a chart that the user has named.
+    chart: Option<&'a str>,
     /// Files that are values if they, or the other files, show that Bitnami's chart is meant.
     maps: Vec<Rc<Node>>,
     dependencies: Vec<Dependency>,
@@ -57,18 +65,23 @@ impl<'a> Inputs<'a> {
 
         match content {
             Content::Compose(_) => self.compose.push(*source),
-            Content::Environment => self.variables.read(source.text, &Variables::default()),
+            Content::Environment => {
+                self.variables.read(source.text, &Variables::default());
+                self.variable_files.push(source.name);
+            }
             Content::Properties => self.properties.push(*source),
             Content::Description => self.descriptions.push(*source),
             Content::Terraform => self.terraform.push(*source),
             Content::Resources(all) => self.resources.extend(all),
             Content::Map(root) => self.maps.push(root),
             Content::Chart(chart) => {
+                self.chart = Some(files::parent(source.name));
+                self.chart_version = chart.version.filter(|_| chart.is_kafka);
                 self.has_bitnami_chart |= chart.is_kafka;
                 self.dependencies.extend(chart.dependencies);
                 if !self.has_bitnami_chart && self.dependencies.is_empty() {
                     let message = "found a Helm chart that does not depend on Bitnami's chart for Kafka";
-                    let help = "render it, and pass the result: helm template NAME CHART > rendered.yaml";
+                    let help = rendering::help_for_chart(files::parent(source.name));
                     return Err(ImportError::new(Location::file(source.name), message, help));
                 }
             }
@@ -81,11 +94,18 @@ impl<'a> Inputs<'a> {
     pub fn add_installation(&mut self, installation: Installation) {
         self.helm_values.extend(installation.values);
         self.chart_version = installation.version;
+        self.render = Some(installation.render);
         for (key, location) in installation.unread {
-            self.remarks.difference(&location, key, "may change the chart's values, but was not read");
+            self.remarks.difference(
+                rules::UNRENDERED.with(rules::EVERYTHING),
+                &location,
+                key,
+                "may change the chart's values, but was not read",
+            );
         }
         for file in installation.files {
             self.remarks.difference(
+                rules::UNRENDERED.with(rules::EVERYTHING),
                 &file.location(),
                 "a file of values",
                 "not among the files, so it was not read",
@@ -98,13 +118,24 @@ impl<'a> Inputs<'a> {
         // Whatever has clusters to choose from takes the name.
         let mut wanted = options.cluster;
         self.take_values(&mut wanted)?;
+        self.refuse_values_with_resources()?;
         self.choose_resources(&mut wanted)?;
 
         let mut inventory = Inventory { remarks: self.remarks, ..Inventory::default() };
         // A description has a topic's actual replicas, and of two topics with one name the first counts.
         self.descriptions.iter().try_for_each(|source| described::read(source, &mut inventory))?;
         self.properties.iter().try_for_each(|source| properties::servers(source, &mut inventory))?;
+
+        let first = inventory.remarks.list.len();
         helm::read(&self.helm_values, self.chart_version, &mut inventory)?;
+        inventory.remarks.amend(first, |rule| rule.rendered_by(self.render.as_deref()));
+        let layers = Vec::from_iter(self.compose.iter().map(|source| source.name));
+        // Standard input has no path, and is usually rendered already.
+        let has_paths = !layers.is_empty() && layers.iter().all(|name| Syntax::of_name(name).is_some());
+        inventory.render = self.render.or_else(|| {
+            has_paths.then(|| rendering::of_compose(&layers, &self.variable_files, options.profiles))
+        });
+
         if !self.resources.is_empty() {
             kubernetes::read(&self.resources, &mut inventory)?;
         }
@@ -132,11 +163,21 @@ impl<'a> Inputs<'a> {
 
     /// Takes the values for Bitnami's chart out of the maps.
     fn take_values(&mut self, wanted: &mut Option<&str>) -> Result<(), ImportError> {
+        let names = Vec::from_iter(self.maps.iter().map(|root| root.origin.file.as_str()));
+        let is_nested = self.maps.iter().any(|root| values_in(root).is_some_and(|it| !Rc::ptr_eq(it, root)));
+        let render = match self.chart.or(is_nested.then_some("CHART")) {
+            Some(chart) => rendering::of_chart(chart, &names),
+            None => rendering::of_values(&names),
+        };
+        if !self.maps.is_empty() {
+            self.render = Some(render.clone());
+        }
+
         if !self.dependencies.is_empty() {
             let names: Vec<_> =
                 self.dependencies.iter().map(|it| (it.key().to_owned(), it.location())).collect();
             let dependency = &self.dependencies[choose(&names, wanted.take())?];
-            dependency.refusal().map_or(Ok(()), Err)?;
+            dependency.refusal(&render).map_or(Ok(()), Err)?;
             if self.maps.is_empty() || !dependency.is_enabled(&self.maps) {
                 let help =
                     "pass the chart's folder, or add the files of values with which Kafka is installed";
@@ -158,6 +199,18 @@ impl<'a> Inputs<'a> {
         let values = self.maps.iter().map(|root| values_in(root).or(root.field("kafka")).unwrap_or(root));
         self.helm_values.extend(values.cloned());
         Ok(())
+    }
+
+    /// What a resource does to a chart's cluster depends on names and labels that only the rendered chart has.
+    fn refuse_values_with_resources(&self) -> Result<(), ImportError> {
+        let Some((render, first)) = self.render.as_ref().zip(self.resources.first()) else { return Ok(()) };
+        let mut names = Vec::from_iter(self.resources.iter().map(|resource| resource.origin.file.as_str()));
+        names.dedup();
+        Err(ImportError::new(
+            first.location(),
+            format!("cannot import {RESOURCE} together with {HELM}"),
+            format!("render the chart: {}", rendering::audit(render, &names)),
+        ))
     }
 
     /// Refuses the clusters of other operators, and keeps one of Strimzi's, or else one installation of the chart.
@@ -189,6 +242,7 @@ impl<'a> Inputs<'a> {
                     self.remarks.harmless(&resource.location(), kind, "does not configure Kafka");
                 }
                 kind => self.remarks.difference(
+                    rules::UNREAD_RESOURCE,
                     &resource.location(),
                     kind,
                     "not read beside the values of a chart",
@@ -200,7 +254,9 @@ impl<'a> Inputs<'a> {
 
     fn check_format(&mut self, source: &Source<'a>, format: &'static str) -> Result<(), ImportError> {
         let (first, first_format) = *self.first.get_or_insert((source.name, format));
-        if format == first_format {
+        // This pair is refused once all files are known, with the command that renders them.
+        let needs_rendering = [format, first_format].iter().all(|it| [HELM, RESOURCE].contains(it));
+        if format == first_format || needs_rendering {
             return Ok(());
         }
         let message = format!("cannot import {format} together with {first_format} ({first})");
@@ -218,7 +274,7 @@ fn format_of(content: &Content) -> Option<&'static str> {
         Content::Compose(_) => Some("a compose file"),
         Content::Properties => Some("a properties file"),
         Content::Terraform => Some("Terraform"),
-        Content::Resources(_) => Some("a Kubernetes resource"),
+        Content::Resources(_) => Some(RESOURCE),
         Content::Chart(_) => Some(HELM),
         Content::Map(root) => values_in(root).map(|_| HELM),
         _ => None,

@@ -15,6 +15,7 @@
 //!
 //! **Nothing is dropped or repaired silently.** Everything that is read appears either in the scenario or in a
 //! [`Remark`]. A harmless remark becomes a comment, and any other an entry of `differences` or `defects`.
+//! `rules` says what each difference leaves unknown, and `rendering` which command would resolve it.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
@@ -36,6 +37,8 @@ mod properties;
 mod quorums;
 mod recognise;
 mod remark;
+mod rendering;
+mod rules;
 mod running;
 mod script;
 mod settings;
@@ -54,7 +57,8 @@ pub use location::Location;
 pub use model::ServerAlias;
 pub use origins::Origins;
 pub use remark::{Remark, RemarkKind};
-pub use running::{RunningBroker, RunningCluster, RunningTopic};
+pub use rules::RULE_NAMES;
+pub use running::{RunningBroker, RunningCluster, RunningPart, RunningTopic};
 
 use draft::Draft;
 use inputs::Inputs;
@@ -163,7 +167,7 @@ pub fn import(sources: &[Source<'_>], options: &Options<'_>) -> Result<Imported,
 
     let (inventory, project) = result?;
     let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
-    finish(&names, inventory, project)
+    finish(&names, files::parent(names.first().unwrap_or(&"")), inventory, project)
 }
 
 /// Builds a scenario from what a running cluster has said about itself.
@@ -171,17 +175,19 @@ pub fn import_running(cluster: RunningCluster) -> Result<Imported, ImportError> 
     let address = cluster.address.clone();
     let mut inventory = cluster.inventory();
     running::add_missing_servers(&mut inventory);
-    finish(&[&address], inventory, None)
+    finish(&[&address], "", inventory, None)
 }
 
+/// The files that differences are about get their paths from the folder `root`.
 fn finish(
     names: &[&str],
+    root: &str,
     mut inventory: Inventory,
     project: Option<Project>,
 ) -> Result<Imported, ImportError> {
     check_server_count(names, &inventory)?;
     running::configure_internal_topics(&mut inventory);
-    Draft::new(name_list(names), inventory)?.finish(project)
+    Draft::new(name_list(names), root, inventory)?.finish(project)
 }
 
 fn check_server_count(names: &[&str], inventory: &Inventory) -> Result<(), ImportError> {

@@ -314,6 +314,8 @@ pub struct Inventory {
     pub keys: Vec<(Item, Setting)>,
     /// The network of the containers, if the servers run in any.
     pub network: Option<Rc<dyn Network>>,
+    /// The command that renders the files, if a tool does that.
+    pub render: Option<String>,
     /// Remarks collected so far.
     pub remarks: Remarks,
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::listeners::{MACHINE, Network, is_loopback};
 use super::model::{Inventory, Server, Topic};
+use crate::rules;
 
 /// The servers of one cluster, with its topics.
 #[derive(Clone, Debug, Default)]
@@ -88,7 +89,12 @@ fn add_topic(topic: Topic, clusters: &mut [Members], inventory: &mut Inventory) 
     if found.is_none() && clusters.len() > 1 {
         let reason =
             "no server has the address at which this topic is created, so it is in the first cluster";
-        inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
+        inventory.remarks.difference(
+            rules::ASSUMED_TOPIC.of_topic(&topic.name),
+            &topic.location,
+            topic.name.clone(),
+            reason,
+        );
     }
     clusters[found.unwrap_or(0)].topics.push(topic);
 }

@@ -6,6 +6,7 @@ use broker_core::config::RELEASES;
 
 use super::model::{Group, Inventory, Server, Setting, Topic, Version};
 use super::{Location, PartitionState};
+use crate::rules::{self, Rule};
 
 /// The internal topics, with the prefix of the settings by which the scenario creates them.
 const INTERNAL: [(&str, &str); 2] =
@@ -30,7 +31,36 @@ pub struct RunningCluster {
     /// The consumer groups, each with the topics that it reads.
     pub groups: Vec<(String, Vec<String>)>,
     /// What could not be read, and why.
-    pub gaps: Vec<(String, String)>,
+    pub gaps: Vec<(RunningPart, String)>,
+}
+
+/// A part of a running cluster that one request describes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RunningPart {
+    Quorum,
+    Groups,
+    Group(String),
+    Topic(String),
+    TopicSettings(String),
+    BrokerSettings(String),
+}
+
+impl RunningPart {
+    /// Returns the rule and the subject of the difference if this part is missing.
+    fn as_gap(&self) -> (Rule, String) {
+        match self {
+            RunningPart::Quorum => (rules::UNREAD_NODES.with(rules::CONTROLLERS), "the quorum".to_owned()),
+            RunningPart::Groups => (rules::UNREAD_GROUP.about("*"), "groups".to_owned()),
+            RunningPart::Group(name) => (rules::UNREAD_GROUP.about(name), format!("group {name}")),
+            RunningPart::Topic(name) => (rules::UNREAD_TOPICS.about(name), format!("topic {name}")),
+            RunningPart::TopicSettings(name) => {
+                (rules::UNREAD_TOPICS.of_topic(name), format!("the settings of {name}"))
+            }
+            RunningPart::BrokerSettings(id) => {
+                (rules::UNREAD_SETTINGS.with_defaults().about(id), format!("the settings of {id}"))
+            }
+        }
+    }
 }
 
 /// A broker of a running cluster.
@@ -72,7 +102,7 @@ impl RunningCluster {
             inventory.servers.push(server(*id, "controller", &shared, &location));
             let reason =
                 "brokers do not report their racks and settings, so they have those of the first broker";
-            inventory.remarks.difference(&location, "controllers", reason);
+            inventory.remarks.difference(rules::ASSUMED_CONTROLLERS, &location, "controllers", reason);
         }
         let default_min_isr =
             shared.iter().find(|(name, _)| name == MIN_ISR).map(|(_, value)| value.as_str());
@@ -88,9 +118,10 @@ impl RunningCluster {
         }
         let group = |(name, topics)| Group { name, topics, location: location.clone() };
         inventory.groups = self.groups.into_iter().map(group).collect();
-        self.gaps
-            .into_iter()
-            .for_each(|(subject, reason)| inventory.remarks.difference(&location, subject, reason));
+        for (part, reason) in self.gaps {
+            let (rule, subject) = part.as_gap();
+            inventory.remarks.difference(rule, &location, subject, reason);
+        }
         inventory
     }
 
@@ -152,7 +183,12 @@ pub fn add_missing_servers(inventory: &mut Inventory) {
     if inventory.servers.is_empty() {
         let reason =
             "the output does not show them, so the scenario has 3 controllers, no racks and its own defaults";
-        inventory.remarks.difference(&location, "controllers, racks, settings of brokers", reason);
+        inventory.remarks.difference(
+            rules::UNREAD_NODES.with(rules::CONTROLLERS).with_defaults(),
+            &location,
+            "controllers, racks, settings of brokers",
+            reason,
+        );
         let free = (101..).filter(|id| !used.contains(id)).take(3);
         inventory.servers.extend(free.map(|id| server(id, "controller")));
     }
@@ -162,6 +198,7 @@ pub fn add_missing_servers(inventory: &mut Inventory) {
         inventory.servers.push(added);
         if !known.is_empty() {
             inventory.remarks.difference(
+                rules::ASSUMED_ZONES,
                 &location,
                 format!("broker {id}"),
                 "holds replicas but is not described, so it has no rack",
@@ -206,7 +243,12 @@ fn account_for_rest(topic: &Topic, inventory: &mut Inventory) {
                 "{MIN_ISR}={} leaves no spare replica, so groups stop with any of its brokers",
                 own.value
             );
-            inventory.remarks.defect(&topic.location, &topic.name, reason);
+            inventory.remarks.defect(
+                rules::INTERNAL_MIN_ISR.of_topic(&topic.name),
+                &topic.location,
+                &topic.name,
+                reason,
+            );
         }
     }
     if let Some(own) = topic.value(UNCLEAN)
@@ -215,11 +257,16 @@ fn account_for_rest(topic: &Topic, inventory: &mut Inventory) {
         && (topic.name.as_str(), own) != (INTERNAL[1].0, "false")
     {
         let reason = "an internal topic cannot have its own value in a scenario";
-        inventory.remarks.difference(&topic.location, format!("{UNCLEAN} of {}", topic.name), reason);
+        inventory.remarks.difference(
+            rules::NOT_SIMULATED.about(&topic.name),
+            &topic.location,
+            format!("{UNCLEAN} of {}", topic.name),
+            reason,
+        );
     }
     if inventory.servers.iter().any(|server| server.zone.is_some() || server.value("broker.rack").is_some()) {
         let reason = "gets a new assignment, which may be spread over the racks better than the real one";
-        inventory.remarks.difference(&topic.location, &topic.name, reason);
+        inventory.remarks.difference(rules::INTERNAL_ASSIGNMENT, &topic.location, &topic.name, reason);
     } else {
         let reason = "keeps its number of partitions and replicas, but gets a new assignment and the brokers' settings";
         inventory.remarks.harmless(&topic.location, &topic.name, reason);

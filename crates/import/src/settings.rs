@@ -8,7 +8,8 @@ use broker_core::config::{
 use wire::nearest::nearest;
 
 use super::model::{ANONYMOUS, SECURITY_REASON, Server, Setting, ZOOKEEPER_REASON};
-use super::remark::{RemarkKind, Remarks};
+use super::remark::Remarks;
+use crate::rules::{self, Rule};
 
 const ADDRESS_REASON: &str =
     "each simulated node has one address; any problem with the real addresses is a defect or a difference";
@@ -108,14 +109,19 @@ pub fn of_node(server: &Server, is_broker: bool, brokers: usize, remarks: &mut R
     for setting in server.effective_settings() {
         let Setting { name, value, written, location, .. } = setting;
         if let Some(reason) = unchecked_reason(setting, server) {
-            remarks.difference(location, written, reason);
+            let rule = if name.ends_with(".id") {
+                rules::UNKNOWN_VALUE.with_setting(name)
+            } else {
+                rules::NOT_SIMULATED
+            };
+            remarks.difference(rule, location, written, reason);
             continue;
         }
         match drop_reason(setting, server) {
             Some(reason) => remarks.harmless(location, written, reason),
             None if value.trim().is_empty() => {
                 let reason = "empty, so Kafka's default applies".to_owned();
-                remarks.add(kind_of_rejection(setting), location, written.clone(), reason);
+                remarks.add(rule_of_rejection(setting), location, written.clone(), reason);
             }
             None if NODE_ATTRIBUTES.contains(&name.as_str()) => {}
             None if ZOOKEEPER_AUTHORIZERS.contains(&value.trim()) => {
@@ -148,7 +154,7 @@ pub fn of_node(server: &Server, is_broker: bool, brokers: usize, remarks: &mut R
 /// Returns true if a node keeps the setting, so that its value must be known.
 pub fn is_needed(setting: &Setting, server: &Server) -> bool {
     let is_attribute = NODE_ATTRIBUTES.contains(&setting.name.as_str());
-    let has_bearing = kind_of_rejection(setting) != RemarkKind::Harmless;
+    let has_bearing = rule_of_rejection(setting).is_some();
     setting.name == "process.roles" || !is_attribute && has_bearing && drop_reason(setting, server).is_none()
 }
 
@@ -232,32 +238,51 @@ fn may_deny_nodes(server: &Server) -> bool {
 }
 
 /// Returns what it means for a verdict that the scenario lacks a setting of a node.
-pub fn kind_of_rejection(Setting { name, value, .. }: &Setting) -> RemarkKind {
-    let value = value.trim();
-    match node_key(name) {
-        Some(key) if has_wrong_type(key, value) => RemarkKind::Defect,
+pub fn rule_of_rejection(setting: &Setting) -> Option<Rule> {
+    let name = setting.name.as_str();
+    let value = setting.value.trim();
+    let rule = match node_key(name) {
+        Some(key) if has_wrong_type(key, value) => Some(rules::INVALID_SETTING),
         Some(_) if name.starts_with("max.connection") => {
-            RemarkKind::difference_if(value.parse().is_ok_and(|limit: u64| limit < AMPLE_CONNECTIONS))
+            value.parse().is_ok_and(|limit: u64| limit < AMPLE_CONNECTIONS).then_some(rules::NOT_SIMULATED)
         }
-        Some(_) => RemarkKind::difference_if(!WITHOUT_BEARING.iter().any(|prefix| name.starts_with(prefix))),
+        Some(_) if WITHOUT_BEARING.iter().any(|prefix| name.starts_with(prefix)) => None,
+        Some(_) => Some(rule_of_dropped_value(value)),
         // A server ignores what it does not know.
-        None => RemarkKind::difference_if(
-            REMOVED_WITH_BEARING.contains(&name.as_str()) && !["-1", "false"].contains(&value),
-        ),
-    }
+        None => (REMOVED_WITH_BEARING.contains(&name) && !["-1", "false"].contains(&value))
+            .then_some(rules::NOT_SIMULATED),
+    };
+    rule.map(|rule| rule.about(name).with_setting(name))
 }
 
 /// Returns what it means for a verdict that the scenario lacks a setting of a topic.
-pub fn kind_of_topic_rejection(setting: &Setting) -> RemarkKind {
-    match topic_key(&setting.name) {
-        Some(key) if has_wrong_type(key, &setting.value) => RemarkKind::Defect,
-        Some(_) => RemarkKind::Difference,
-        None if setting.name.starts_with("confluent.") => {
-            RemarkKind::difference_if(confluent_has_bearing(setting))
+pub fn rule_of_topic_rejection(topic: &str, setting: &Setting) -> Option<Rule> {
+    let name = setting.name.as_str();
+    let rule = match topic_key(name) {
+        Some(key) if has_wrong_type(key, &setting.value) => Some(rules::INVALID_SETTING.of_topic(topic)),
+        Some(_) if [rules::MIN_ISR, rules::UNCLEAN].contains(&name) => {
+            Some(rule_of_dropped_value(&setting.value).of_topic(topic))
+        }
+        Some(_) => Some(rule_of_dropped_value(&setting.value)),
+        None if name.starts_with("confluent.") => {
+            confluent_has_bearing(setting).then_some(rules::NOT_SIMULATED)
         }
         // Apache Kafka refuses a topic with an unknown setting, and in another server the setting has an effect.
-        None => RemarkKind::difference_if(removed_setting_hint(&setting.name).is_none()),
+        None => removed_setting_hint(name).is_none().then_some(rules::NOT_SIMULATED),
+    };
+    rule.map(|rule| rule.about(format!("{topic}:{name}")))
+}
+
+fn rule_of_dropped_value(value: &str) -> Rule {
+    match value.trim() {
+        "" => rules::UNSET_VARIABLE,
+        _ if is_placeholder(value) => rules::UNKNOWN_VALUE,
+        _ => rules::NOT_SIMULATED,
     }
+}
+
+fn is_placeholder(value: &str) -> bool {
+    value.trim().is_empty() || value.contains(['$', '{', '%', '<', '_', '`'])
 }
 
 fn has_wrong_type(key: &ConfigKey, value: &str) -> bool {
@@ -267,10 +292,9 @@ fn has_wrong_type(key: &ConfigKey, value: &str) -> bool {
         Kind::Bool => !["true", "false"].contains(&value.trim().to_lowercase().as_str()),
         _ => false,
     };
-    let is_placeholder = value.trim().is_empty() || value.contains(['$', '{', '%', '<', '_', '`']);
     // YAML takes this for a number, which an operator may write out in full.
     let has_exponent = value.contains('e') && value.trim().parse::<f64>().is_ok();
-    is_unparsable && !is_placeholder && !has_exponent
+    is_unparsable && !is_placeholder(value) && !has_exponent
 }
 
 fn drop_reason(setting: &Setting, server: &Server) -> Option<&'static str> {

@@ -5,6 +5,7 @@
 
 use crate::Location;
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::{Node, Value};
 
 const UNREAD_REASON: &str = "not read, so its effect was not checked";
@@ -29,7 +30,7 @@ pub fn report_key(
     let subject = format!("{prefix}{}", path.join("."));
     match patterns(table).find(|(pattern, _)| depth(pattern) <= path.len() && agrees(pattern, path)) {
         Some((_, reason)) => remarks.harmless(location, subject, reason),
-        None => remarks.difference(location, subject, UNREAD_REASON),
+        None => remarks.difference(rules::UNREAD_KEY, location, subject, UNREAD_REASON),
     }
 }
 

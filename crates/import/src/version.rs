@@ -1,10 +1,12 @@
 //! Decides which version of Kafka a cluster runs as, and reports each assumption.
 
 use broker_core::config::Release;
+use scenario::ClusterFact;
 
 use crate::Location;
-use crate::model::Server;
+use crate::model::{Server, Topic};
 use crate::remark::Remarks;
+use crate::rules::{self, Rule};
 
 /// The last release with ZooKeeper. It is also the only one whose KRaft controller, like ZooKeeper's, has unclean
 /// elections and no eligible leader replicas, with the protocols of that time.
@@ -13,7 +15,12 @@ const LAST_WITH_ZOOKEEPER: (u32, u32) = (3, 9);
 const READ_BY_EITHER_ROLE: [&str; 2] = ["min.insync.replicas", "default.replication.factor"];
 
 /// Returns the value of `cluster.version`, or `None` for the newest.
-pub fn of_cluster(servers: &[Server], uses_zookeeper: bool, remarks: &mut Remarks) -> Option<(u32, u32)> {
+pub fn of_cluster(
+    servers: &[Server],
+    topics: &[Topic],
+    uses_zookeeper: bool,
+    remarks: &mut Remarks,
+) -> Option<(u32, u32)> {
     let versions = || servers.iter().filter_map(|server| server.version.as_ref());
     let oldest = versions().min_by_key(|version| version.number);
     let file = Location::file(&servers[0].location.file);
@@ -23,6 +30,7 @@ pub fn of_cluster(servers: &[Server], uses_zookeeper: bool, remarks: &mut Remark
     if uses_zookeeper {
         if oldest.is_some_and(|it| it.is_exact && it.number > LAST_WITH_ZOOKEEPER) {
             remarks.defect(
+                rules::INVALID_SETTING.about("zookeeper.connect").with_setting("zookeeper.connect"),
                 location,
                 &name,
                 "this version has no ZooKeeper mode, so its brokers do not start",
@@ -32,41 +40,58 @@ pub fn of_cluster(servers: &[Server], uses_zookeeper: bool, remarks: &mut Remark
             "runs as Kafka 3.9, the nearest version, with {}",
             scenario::Caveat::ZOOKEEPER_REPLACEMENT
         );
-        remarks.difference(location, format!("{name} with ZooKeeper"), reason);
+        remarks.difference(rules::ZOOKEEPER, location, format!("{name} with ZooKeeper"), reason);
         return Some(LAST_WITH_ZOOKEEPER);
     }
     let Some(oldest) = oldest else {
-        remark_on_unknown_version(servers, &file, remarks);
+        let reason = format!("not in the files, so the cluster runs as Kafka {}", Release::NEWEST);
+        remark_on_unknown_version(servers, topics, &file, &reason, remarks);
         return None;
     };
     if versions().any(|version| version.number != oldest.number) {
         remarks.difference(
+            rules::MIXED_VERSIONS,
             location,
             "versions",
             format!("they differ, and all nodes run as {}", text(oldest.number)),
         );
     } else if !oldest.is_exact {
-        remarks.harmless(
-            location,
-            "version",
-            format!("not fixed in the files; taken as {}", text(oldest.number)),
-        );
+        let reason = format!("not fixed in the files; taken as {}", text(oldest.number));
+        remark_on_unknown_version(servers, topics, location, &reason, remarks);
     }
     Some(oldest.number)
 }
 
-/// The newest release holds every unclean election that an older one would. What else can make it pass a single fault
-/// that an older one fails is the role whose settings count.
-fn remark_on_unknown_version(servers: &[Server], file: &Location, remarks: &mut Remarks) {
+/// Under a single fault, releases differ only in the role whose settings count, and in whether they hold unclean
+/// elections. So the guess is harmless in a cluster to which neither matters.
+fn remark_on_unknown_version(
+    servers: &[Server],
+    topics: &[Topic],
+    location: &Location,
+    reason: &str,
+    remarks: &mut Remarks,
+) {
+    let earlier_caveats = remarks.caveats;
     let differs = |name: &&str| servers.iter().any(|server| server.value(name) != servers[0].value(name));
-    let reason = format!("not in the files, so the cluster runs as Kafka {}", Release::NEWEST);
-    match READ_BY_EITHER_ROLE.into_iter().find(differs) {
-        Some(name) => {
-            let reason =
-                format!("{reason}; the nodes differ in {name}, and the version decides whose value counts");
-            remarks.difference(file, "version", reason);
-        }
-        None => remarks.harmless(file, "version", reason),
+    let names: Vec<&str> = READ_BY_EITHER_ROLE.into_iter().filter(differs).collect();
+    if !names.is_empty() {
+        let reason = format!(
+            "{reason}; the nodes differ in {}, and the version decides whose value counts",
+            names.join(" and ")
+        );
+        let rule = names.into_iter().fold(rules::UNKNOWN_VERSION, Rule::with_setting);
+        remarks.difference(rule, location, "version", reason);
+    }
+
+    let of_servers = servers.iter().filter_map(|server| server.value(rules::UNCLEAN));
+    let of_topics = topics.iter().filter_map(|topic| topic.value(rules::UNCLEAN));
+    if of_servers.chain(of_topics).any(|value| value.eq_ignore_ascii_case("true")) {
+        let reason = format!("{reason}; the version decides whether {} has an effect", rules::UNCLEAN);
+        remarks.difference(rules::UNKNOWN_VERSION.with(&[ClusterFact::Version]), location, "version", reason);
+    }
+
+    if remarks.caveats == earlier_caveats {
+        remarks.harmless(location, "version", reason);
     }
 }
 

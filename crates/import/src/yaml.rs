@@ -13,6 +13,7 @@ use super::location::Passage;
 use super::remark::Remarks;
 use super::variables::{Interpolated, UNSET_REASON, Variables};
 use super::{ImportError, Location, Source, files};
+use crate::rules;
 
 /// Maximum nesting of lists and maps.
 const MAX_DEPTH: usize = 64;
@@ -192,6 +193,7 @@ impl Node {
         let interpolated = self.origin.variables.interpolate(self.text().unwrap_or_default());
         if interpolated.is_incomplete {
             remarks.difference(
+                rules::UNRENDERED.with(rules::SERVERS),
                 &self.location(),
                 "variables",
                 "too long or nested too deeply to be filled in",
@@ -265,6 +267,17 @@ fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<Parsed, ImportError> 
     Ok(Parsed { documents, repeated_keys: tree.repeated_keys })
 }
 
+fn plain_scalar(text: &str) -> Value {
+    if matches!(text, "" | "~" | "null" | "Null" | "NULL") {
+        return Value::Null;
+    }
+
+    // Helm prints 10485760 as 1.048576e+07. On its way to Kubernetes, it becomes JSON and a whole number again.
+    let is_whole = |number: &f64| number.fract() == 0.0 && number.abs() <= i64::MAX as f64;
+    let number = text.contains("e+").then(|| text.parse().ok()).flatten().filter(is_whole);
+    Value::Text(number.map_or_else(|| text.to_owned(), |number| (number as i64).to_string()))
+}
+
 /// A list or map that is still being parsed.
 struct OpenCollection {
     anchor: usize,
@@ -323,9 +336,11 @@ impl Builder<'_> {
                 self.attach(node, marker)
             }
             Event::Scalar(text, style, anchor, tag) => {
-                let null =
-                    style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
-                let value = if null { Value::Null } else { Value::Text(text.into_owned()) };
+                let value = if style == ScalarStyle::Plain {
+                    plain_scalar(&text)
+                } else {
+                    Value::Text(text.into_owned())
+                };
                 self.finish_node(anchor, node(tag.as_deref(), value), marker)
             }
             Event::SequenceStart(anchor, tag) => {

@@ -5,9 +5,9 @@ use serde_json::Value;
 
 use crate::common::{assert_caveats, document, imported};
 
-type Files<'a> = [(&'a str, &'a str)];
+pub type Files<'a> = [(&'a str, &'a str)];
 
-const KAFKA: &str = "apiVersion: kafka.strimzi.io/v1\nkind: Kafka\nmetadata: { name: shop }\nspec:\n  \
+pub const KAFKA: &str = "apiVersion: kafka.strimzi.io/v1\nkind: Kafka\nmetadata: { name: shop }\nspec:\n  \
     kafka: { version: 4.1.0, listeners: [{ name: plain, port: 9092, type: internal, tls: false }] }\n  \
     entityOperator: { topicOperator: {} }\n";
 const COMPOSE: &str = "services:\n  kafka:\n    image: apache/kafka:4.1.0\n";
@@ -34,7 +34,7 @@ fn part(kind: &str, name: &str, spec: &str) -> String {
     format!("apiVersion: kafka.strimzi.io/v1\nkind: {kind}\n{metadata}\nspec: {{ {spec} }}\n")
 }
 
-fn pool(size: u32) -> String {
+pub fn pool(size: u32) -> String {
     part(
         "KafkaNodePool",
         "all",
@@ -42,11 +42,11 @@ fn pool(size: u32) -> String {
     )
 }
 
-fn topic(name: &str, replicas: u32) -> String {
+pub fn topic(name: &str, replicas: u32) -> String {
     part("KafkaTopic", name, &format!("partitions: 1, replicas: {replicas}"))
 }
 
-fn search(files: &Files<'_>, cluster: Option<&str>) -> Result<FolderImport, FolderError> {
+pub fn search(files: &Files<'_>, cluster: Option<&str>) -> Result<FolderImport, FolderError> {
     let sources: Vec<Source<'_>> =
         files.iter().chain(&BYSTANDERS).map(|(name, text)| Source { name, text }).collect();
     let mut folder = Folder::new(".");
@@ -329,7 +329,7 @@ fn what_is_not_supported_is_refused_by_its_name() {
     );
 }
 
-fn job(name: &str, container: &str) -> String {
+pub fn job(name: &str, container: &str) -> String {
     let spec = format!("spec: {{ template: {{ spec: {{ containers: [{{ {container} }}] }} }} }}");
     format!(
         "apiVersion: batch/v1\nkind: Job\nmetadata: {{ name: {name}, labels: {{ stack: kafka }} }}\n{spec}\n"

@@ -7,6 +7,7 @@ mod damaged;
 #[cfg(unix)]
 mod drawn_scripts;
 mod folders;
+mod guesses;
 mod kubernetes;
 mod listeners;
 mod operators;

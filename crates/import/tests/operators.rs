@@ -106,7 +106,7 @@ fn a_running_cluster_keeps_racks_groups_and_brokers_that_are_down() {
             config: Vec::new(),
         }],
         groups: vec![("billing".into(), vec!["orders".into()])],
-        gaps: vec![("topic secret".into(), "could not be read".into())],
+        gaps: vec![(import::RunningPart::Topic("secret".into()), "could not be read".into())],
     })
     .unwrap();
     let file = document(&imported);

@@ -15,10 +15,11 @@ use crate::listeners::CHECKED_SETTINGS;
 use crate::location::Passage;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_COUNT, ZOOKEEPER_REASON};
 use crate::remark::Remarks;
+use crate::rules::{self, Rule};
 use crate::script::{ReadMounted, Script, check_hook, may_change_topics};
 use crate::variables::UNSET_REASON;
 use crate::yaml::Node;
-use crate::{ImportError, RemarkKind, settings};
+use crate::{ImportError, settings};
 
 pub struct Container<'a> {
     pub definition: &'a Definition,
@@ -49,6 +50,7 @@ impl Container<'_> {
         };
         self.check_hooks(&read_mounted);
 
+        let first_topic = self.inventory.topics.len();
         let role = match container.kind() {
             Image::ZooKeeper => self.zookeeper(),
             Image::Kafka(Vendor::Unknown) | Image::Other => self.unknown_image(&container)?,
@@ -57,10 +59,17 @@ impl Container<'_> {
 
         let changes_topics = container.changes_topics();
         if role != Role::Other || changes_topics {
+            let first = self.inventory.remarks.list.len();
             harmless::report_service(node, role, &mut self.inventory.remarks);
+            if role == Role::Kafka {
+                // A key such as `volumes_from` can bring in settings.
+                self.inventory.remarks.amend(first, Rule::with_defaults);
+            }
         }
         if matches!(role, Role::Kafka | Role::Tools) || changes_topics {
-            self.report_unset(|unset| changes_topics && is_in_command(unset, &words));
+            let rule = rules::UNSET_VARIABLE.with_topics(&self.inventory.topics[first_topic..]);
+            self.report_unset(|unset| (changes_topics && is_in_command(unset, &words)).then(|| rule.clone()));
+            self.gaps.amend(0, |gap| gap.with(&rule.facts));
             self.inventory.remarks.append(self.gaps);
         }
         Ok(Service { role, ..self.details.service })
@@ -71,9 +80,10 @@ impl Container<'_> {
         let Details { service, words, .. } = &self.details;
         let read_mounted = |path: &str| read_mounted(service, self.files, &Passage::default(), path);
         // A service that creates topics is often run once by hand, and its topics stay.
-        let kind = RemarkKind::difference_if(may_change_topics(&words.join(" "), &read_mounted));
+        let rule = may_change_topics(&words.join(" "), &read_mounted)
+            .then(|| rules::UNREAD_TOPICS.about(&service.name));
         let reason = format!("starts only with a profile; import it with --profile {profile}");
-        self.inventory.remarks.add(kind, &self.definition.node.location(), service.name.clone(), reason);
+        self.inventory.remarks.add(rule, &self.definition.node.location(), service.name.clone(), reason);
     }
 
     fn hook_commands(&self) -> Vec<Rc<Node>> {
@@ -125,7 +135,12 @@ impl Container<'_> {
         let mut server = self.server(&redirected, Vendor::Unknown, &script)?;
         if path != usual && server.mounted_files == [usual] {
             let reason = "the server was assumed to start with this mounted file";
-            self.inventory.remarks.difference(&server.location, &path, reason);
+            self.inventory.remarks.difference(
+                rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+                &server.location,
+                &path,
+                reason,
+            );
             server.config_file = Some(path.clone());
             server.mounted_files = vec![path];
         }
@@ -140,7 +155,9 @@ impl Container<'_> {
         let location = self.definition.node.location();
         let changes_topics = container.changes_topics();
         match others::doubt(service, &container.words.join(" ")).filter(|_| !changes_topics) {
-            Some(reason) => self.inventory.remarks.difference(&location, subject, reason),
+            Some((rule, reason)) => {
+                self.inventory.remarks.difference(rule.about(&service.name), &location, subject, reason)
+            }
             None => self.inventory.remarks.harmless(
                 &location,
                 subject,
@@ -169,7 +186,12 @@ impl Container<'_> {
         let service = &self.details.service;
         if self.details.replicas == 0 && container.changes_topics() {
             let reason = "has no container, but its topics were imported as if it were run by hand";
-            self.inventory.remarks.difference(&self.definition.node.location(), &service.name, reason);
+            self.inventory.remarks.difference(
+                rules::ASSUMED_TOPIC,
+                &self.definition.node.location(),
+                &service.name,
+                reason,
+            );
         }
         container.run(service.hostname.as_deref(), Default::default(), self.inventory)
     }
@@ -213,7 +235,12 @@ impl Container<'_> {
         {
             let reason =
                 "the server's properties file was not looked for in this folder; give its absolute path";
-            self.inventory.remarks.difference(&folder.location(), "working_dir", reason);
+            self.inventory.remarks.difference(
+                rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+                &folder.location(),
+                "working_dir",
+                reason,
+            );
         }
         Ok(server)
     }
@@ -223,7 +250,12 @@ impl Container<'_> {
         for name in ["broker.rack", "process.roles"] {
             if let Some(setting) = server.setting(name).filter(|setting| setting.is_unresolved()) {
                 let reason = "known only at run time, so it was left out";
-                self.inventory.remarks.difference(&setting.location, &setting.written, reason);
+                self.inventory.remarks.difference(
+                    rules::UNKNOWN_VALUE.with_setting(name),
+                    &setting.location,
+                    &setting.written,
+                    reason,
+                );
                 server.settings.retain(|setting| setting.name != name);
             }
         }
@@ -238,7 +270,12 @@ impl Container<'_> {
 
         if let Some(build) = self.definition.node.entries().iter().find(|entry| entry.key == "build") {
             build.node.mark_read();
-            self.inventory.remarks.difference(&build.location(), "build", "the Dockerfile is not read");
+            self.inventory.remarks.difference(
+                rules::UNKNOWN_IMAGE.with_defaults().about(&self.details.service.name),
+                &build.location(),
+                "build",
+                "the Dockerfile is not read",
+            );
         }
 
         // A mount, a Dockerfile, an `env_file` or the user's environment may supply what the server lacks.
@@ -249,7 +286,10 @@ impl Container<'_> {
         }
 
         let words = self.details.words.clone();
-        self.report_unset(|unset| is_in_command(unset, &words) || is_in_scenario(unset, &server, vendor));
+        self.report_unset(|unset| {
+            let of_command = || is_in_command(unset, &words).then(|| rules::UNSET_VARIABLE.with_defaults());
+            rule_in_scenario(unset, &server, vendor).or_else(of_command)
+        });
         self.add_replicas(server);
     }
 
@@ -275,16 +315,16 @@ impl Container<'_> {
         let may_have_id = is_named || node.field("env_file").is_some() || !self.details.words.is_empty();
         if server.value("process.roles").is_some() && !may_have_id {
             let reason = "Confluent's image does not start in KRaft mode without this variable; give all nodes the same id";
-            self.inventory.remarks.defect(&server.location, "CLUSTER_ID", reason);
+            self.inventory.remarks.defect(rules::WRONG_CLUSTER_ID, &server.location, "CLUSTER_ID", reason);
         }
     }
 
     /// Reports the unset variables that have no remark yet. The real ones may come from the user's environment.
-    fn report_unset(&mut self, has_bearing: impl Fn(&Unset) -> bool) {
+    fn report_unset(&mut self, rule_of: impl Fn(&Unset) -> Option<Rule>) {
         for unset in self.details.unset.drain(..) {
-            let kind = RemarkKind::difference_if(has_bearing(&unset));
+            let rule = rule_of(&unset).map(|rule| rule.about(&unset.name));
             let subject = format!("${{{}}}", unset.name);
-            self.inventory.remarks.add(kind, &unset.location, subject, UNSET_REASON.to_owned());
+            self.inventory.remarks.add(rule, &unset.location, subject, UNSET_REASON.to_owned());
         }
     }
 
@@ -330,12 +370,17 @@ fn is_in_command(unset: &Unset, words: &[String]) -> bool {
     unset.used_by.as_ref().is_none_or(|name| runs_script || words.iter().any(|word| word.contains(name)))
 }
 
-/// Returns true if the value is a part of a list of topics, or of a setting that the node keeps.
-fn is_in_scenario(unset: &Unset, server: &Server, vendor: Vendor) -> bool {
-    let Some(variable) = &unset.used_by else { return false };
+/// Returns a rule if the value is a part of a list of topics, or of a setting that the node keeps.
+fn rule_in_scenario(unset: &Unset, server: &Server, vendor: Vendor) -> Option<Rule> {
+    let variable = unset.used_by.as_ref()?;
+    if vendor.meaning(variable) == Meaning::Topics {
+        return Some(rules::UNSET_VARIABLE.with(rules::TOPICS));
+    }
+
     // A setting that ends up empty gets a remark of its own.
     let mut partial =
         server.settings.iter().filter(|it| it.written == *variable && !it.value.trim().is_empty());
-    vendor.meaning(variable) == Meaning::Topics
-        || partial.any(|setting| setting.name == "broker.rack" || settings::is_needed(setting, server))
+    let kept =
+        partial.find(|setting| setting.name == "broker.rack" || settings::is_needed(setting, server))?;
+    Some(rules::UNSET_VARIABLE.with_setting(&kept.name))
 }

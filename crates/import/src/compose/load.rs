@@ -8,7 +8,7 @@ use crate::files::{self, Files};
 use crate::remark::Remarks;
 use crate::variables::Variables;
 use crate::yaml::{self, Entry, MergeTag, Node, Origin};
-use crate::{ImportError, Location, MAX_FILE_SIZE, Source};
+use crate::{ImportError, Location, MAX_FILE_SIZE, Source, rules};
 
 /// Maximum length of a chain of `extends` or of `include`.
 const MAX_DEPTH: usize = 16;
@@ -218,6 +218,7 @@ impl<'a> Loader<'a> {
         )?;
         if let Some(second) = documents.get(1) {
             self.remarks.difference(
+                rules::UNRENDERED.with(rules::SERVERS),
                 &second.location(),
                 "a second document",
                 "`extends` reads only the first one",

@@ -20,6 +20,7 @@ use super::model::Inventory;
 use super::remark::Remarks;
 use super::variables::Variables;
 use super::{ImportError, Options, Source};
+use crate::rules;
 use container::Container;
 use load::{Definition, Loader};
 use service::ServiceReader;
@@ -58,7 +59,12 @@ pub fn read(
             // Servers with different profiles may be alternatives that never run together.
             match needed.len() {
                 1 => inventory.remarks.harmless(&server.location, "profiles", reason),
-                _ => inventory.remarks.difference(&server.location, "profiles", reason),
+                _ => inventory.remarks.difference(
+                    rules::AMBIGUOUS.with(rules::SERVERS),
+                    &server.location,
+                    "profiles",
+                    reason,
+                ),
             }
             for rules in inventory.servers.iter_mut().filter_map(|server| server.listener_rules.as_mut()) {
                 rules.is_doubtful |= needed.len() > 1;
@@ -72,7 +78,12 @@ pub fn read(
         if inventory.servers.is_empty() {
             return Err(error);
         }
-        inventory.remarks.difference(&error.location, service, error.message);
+        inventory.remarks.difference(
+            rules::UNRENDERED.with(rules::NODES).with_defaults(),
+            &error.location,
+            service,
+            error.message,
+        );
     }
     let project = Project { name: name.or(loaded.name), services, fixed_names: loaded.fixed_names };
     network::read(&loaded.definitions, &project, inventory);

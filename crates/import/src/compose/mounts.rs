@@ -12,6 +12,7 @@ use crate::files;
 use crate::image::Vendor;
 use crate::model::{Inventory, Server, Setting};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::unread::report_tree;
 use crate::yaml::Node;
 
@@ -56,7 +57,12 @@ impl ServerMounts<'_> {
             let backing = self.backing(&files::join("/", dir), &mut inventory.remarks);
             if matches!(backing, Backing::Memory(_)) != server.is_ephemeral {
                 let reason = "only some directories of this server are in memory, but all were taken to be like the first";
-                inventory.remarks.difference(&server.location, dir, reason);
+                inventory.remarks.difference(
+                    rules::ASSUMED_STORAGE.with(rules::STORAGE),
+                    &server.location,
+                    dir,
+                    reason,
+                );
             }
         }
     }
@@ -164,13 +170,14 @@ impl ServerMounts<'_> {
             }
             if self.vendor.runs_scripts_at(&target) {
                 remarks.difference(
+                    rules::UNREAD_SETTINGS.with_defaults(),
                     &location,
                     target,
                     "this mount changes the image's start scripts, and was not read",
                 );
             } else if server.mounted_files.is_empty() && self.vendor.reads_settings_at(&target) {
                 let reason = "the image takes its settings from this mount, but no server.properties could be read there";
-                remarks.difference(&location, target, reason);
+                remarks.difference(rules::UNREAD_SETTINGS.with(rules::SETTINGS), &location, target, reason);
             } else if target.ends_with(".properties") || target.ends_with("/config") {
                 remarks.harmless(&location, target, "the server does not read its settings from here");
             }
@@ -195,7 +202,12 @@ pub fn report_generated_settings(services: &[Service], inventory: &mut Inventory
             {
                 let reason =
                     format!("{} may write settings into this volume, and those were not read", writer.name);
-                inventory.remarks.difference(&server.location, target, reason);
+                inventory.remarks.difference(
+                    rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+                    &server.location,
+                    target,
+                    reason,
+                );
             }
         }
     }

@@ -9,6 +9,7 @@ use super::{Project, Role, Service};
 use crate::listeners::{Arrival, MACHINE, Network, Route, is_loopback};
 use crate::model::Inventory;
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 /// The names under which a container reaches the machine that runs it.
@@ -53,7 +54,7 @@ fn check_published_ports(member: &Member, node: &Node, earlier: &[Member], remar
         {
             let both = format!("{} and {}", other.service.name, member.service.name);
             let reason = format!("{both} both publish port {port}, so Docker starts only one of them");
-            return remarks.defect(&ports.location(), "ports", reason);
+            return remarks.defect(rules::BROKEN_LISTENER.about(port), &ports.location(), "ports", reason);
         }
     }
 }

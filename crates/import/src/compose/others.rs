@@ -3,6 +3,7 @@
 use super::service::Service;
 use crate::properties;
 use crate::recognise::topics::{MANAGER, seems_to_create_topics, words};
+use crate::rules::{self, Rule};
 use crate::script::ReadMounted;
 
 /// Images of programs that move replicas or break connections.
@@ -23,21 +24,24 @@ pub fn server_file(service: &Service, read_mounted: ReadMounted<'_>) -> Option<S
 }
 
 /// Returns why omitting a service can alter a verdict, if there is a sign that it can.
-pub fn doubt(service: &Service, command: &str) -> Option<&'static str> {
+pub fn doubt(service: &Service, command: &str) -> Option<(Rule, &'static str)> {
     let image = service.image.as_deref().unwrap_or_default();
     if MANAGER.is_in(image) || DISTURBERS.iter().any(|name| image.contains(name)) {
-        return Some("can change topics, replicas or connections, but was omitted");
+        return Some((rules::UNREAD_RESOURCE, "can change topics, replicas or connections, but was omitted"));
     }
 
     let name = words(&service.name);
     if name.iter().any(|word| word == "kafka")
         && name.iter().all(|word| SERVER_WORDS.contains(&word.as_str()))
     {
-        return Some(
+        return Some((
+            rules::UNREAD_NODES.with(rules::NODES),
             "has the name of a Kafka server, but an unknown image and no settings, so it was omitted",
-        );
+        ));
     }
 
-    seems_to_create_topics(&service.name, command)
-        .then_some("seems to create topics with a program that is not read; add them to \"topics\"")
+    seems_to_create_topics(&service.name, command).then_some((
+        rules::UNREAD_TOPICS,
+        "seems to create topics with a program that is not read; add them to \"topics\"",
+    ))
 }

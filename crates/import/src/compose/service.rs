@@ -10,7 +10,7 @@ use crate::location::Passage;
 use crate::remark::Remarks;
 use crate::variables::{Interpolated, Variables};
 use crate::yaml::{MergeTag, Node, Value};
-use crate::{ImportError, Location};
+use crate::{ImportError, Location, rules};
 
 /// Maximum `scale` or `replicas` of a service; more would not fit on one machine.
 const MAX_REPLICAS: usize = 100;
@@ -206,9 +206,12 @@ impl ServiceReader<'_> {
             all.retain(|known| known.name != entry.key);
             match value {
                 Some(value) => all.push(Variable { name: entry.key, value, location }),
-                None if entry.key.starts_with("KAFKA_") => {
-                    self.remarks.difference(&location, entry.key, "has no value; set it in a .env file")
-                }
+                None if entry.key.starts_with("KAFKA_") => self.remarks.difference(
+                    rules::UNSET_VARIABLE.with_variable(&entry.key),
+                    &location,
+                    entry.key,
+                    "has no value; set it in a .env file",
+                ),
                 None => self.remarks.harmless(&location, entry.key, "has no value; set it in a .env file"),
             }
         }
@@ -237,9 +240,12 @@ impl ServiceReader<'_> {
                 path,
                 format!("this optional file was not read: {reason}"),
             ),
-            Err(reason) => {
-                self.remarks.difference(&item.location(), path, format!("this file was not read: {reason}"))
-            }
+            Err(reason) => self.remarks.difference(
+                rules::UNSET_VARIABLE.with_defaults(),
+                &item.location(),
+                path,
+                format!("this file was not read: {reason}"),
+            ),
         }
         let variable = |(name, value): (String, Interpolated)| {
             let location = file.skip_to(&name).start;
@@ -343,7 +349,12 @@ impl ServiceReader<'_> {
             (Some(container), Some(host)) => {
                 if container.len() > MAX_PORT_RANGE {
                     let reason = format!("only the first {MAX_PORT_RANGE} ports of this range were read");
-                    self.remarks.difference(&item.location(), "ports", reason);
+                    self.remarks.difference(
+                        rules::UNCHECKED_LISTENER.with(rules::LISTENERS),
+                        &item.location(),
+                        "ports",
+                        reason,
+                    );
                 }
                 host.zip(container).take(MAX_PORT_RANGE).collect()
             }

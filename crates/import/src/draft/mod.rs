@@ -9,8 +9,9 @@ use scenario::{Diagnostic, LoadError, ScenarioFile};
 
 use super::cluster::{Cluster, Node};
 use super::model::{Group, Inventory, Setting, Topic};
-use super::remark::{RemarkKind, Remarks};
-use super::{ImportError, Imported, Location, Origins, Project, listeners, quorums, settings};
+use super::remark::Remarks;
+use super::{ImportError, Imported, Location, Origins, Project, files, listeners, quorums, settings};
+use crate::rules;
 use render::Item;
 
 /// A scenario before it is rendered.
@@ -18,6 +19,8 @@ use render::Item;
 pub struct Draft {
     /// Names of the imported files.
     files: String,
+    /// The folder at which the paths in `about` begin, so that they do not depend on the working directory.
+    root: String,
     clusters: Vec<Cluster>,
     /// The groups of the only cluster.
     groups: Vec<Group>,
@@ -27,8 +30,9 @@ pub struct Draft {
 }
 
 impl Draft {
-    pub fn new(files: String, mut inventory: Inventory) -> Result<Draft, ImportError> {
+    pub fn new(files: String, root: &str, mut inventory: Inventory) -> Result<Draft, ImportError> {
         let origins = Origins::new(&inventory);
+        let defaults = rules::defaults_of(&inventory.servers);
         let all = quorums::divide(&mut inventory);
         let (count, mut remarks) = (all.len(), inventory.remarks);
         let mut clusters = Vec::new();
@@ -42,7 +46,13 @@ impl Draft {
             listeners::check(&mut members.servers, inventory.network.as_deref(), &mut remarks);
             clusters.push(Cluster::new(name, members, &mut remarks)?);
         }
-        Ok(Draft { files, clusters, groups: inventory.groups, remarks, origins })
+
+        remarks.amend(0, |rule| {
+            let render = inventory.render.as_deref().filter(|_| rule.is_resolved_by_rendering());
+            let unknown = if rule.has_unknown_defaults { &defaults[..] } else { &[] };
+            rule.with(unknown).rendered_by(render)
+        });
+        Ok(Draft { files, root: files::join("", root), clusters, groups: inventory.groups, remarks, origins })
     }
 
     /// Renders the scenario, removing rejected items until it is valid.
@@ -99,28 +109,35 @@ impl Draft {
         let help = problem.help.as_deref().filter(|help| *help != "remove it");
         let reason = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
         let describe = |setting: Setting| {
-            let kind = settings::kind_of_rejection(&setting);
+            let rule = settings::rule_of_rejection(&setting);
             // A setting that Kafka lacks may be anything, even a password.
-            let value =
-                if kind == RemarkKind::Harmless { String::new() } else { format!("={}", setting.value) };
-            (kind, setting.location, setting.written + &value)
+            let value = if rule.is_none() { String::new() } else { format!("={}", setting.value) };
+            (rule, setting.location, setting.written + &value)
         };
-        let (kind, location, subject) = match item {
+        let (rule, location, subject) = match item {
             Item::Common(index) => describe(cluster.common.remove(index)),
             Item::Own(node, index) => describe(cluster.nodes[node].settings.remove(index)),
             Item::Topic(index) => {
                 let topic = cluster.topics.remove(index);
-                (RemarkKind::Difference, topic.location, format!("topic {} was left out", topic.name))
+                (
+                    Some(rules::UNREAD_TOPICS.about(&topic.name)),
+                    topic.location,
+                    format!("topic {} was left out", topic.name),
+                )
             }
             Item::Group(index) => {
                 let group = self.groups.remove(index);
-                (RemarkKind::Difference, group.location, format!("group {} was left out", group.name))
+                (
+                    Some(rules::UNREAD_GROUP.about(&group.name)),
+                    group.location,
+                    format!("group {} was left out", group.name),
+                )
             }
             Item::TopicSetting(topic, index) => {
                 return remove_topic_setting(&mut cluster.topics[topic..], index, &reason, &mut self.remarks);
             }
         };
-        self.remarks.add(kind, &location, subject, reason);
+        self.remarks.add(rule, &location, subject, reason);
     }
 }
 
@@ -134,7 +151,7 @@ fn remove_topic_setting(topics: &mut [Topic], index: usize, reason: &str, remark
         let setting = topic.config.remove(index);
         let subject = format!("{} of topic {}", setting.name, topic.name);
         remarks.add(
-            settings::kind_of_topic_rejection(&setting),
+            settings::rule_of_topic_rejection(&topic.name, &setting),
             &setting.location,
             subject,
             reason.to_owned(),
@@ -144,5 +161,9 @@ fn remove_topic_setting(topics: &mut [Topic], index: usize, reason: &str, remark
 
 fn caveats(file: &ScenarioFile) -> Vec<String> {
     let defects = file.defects.iter().map(|defect| format!("Defect: {defect}."));
-    defects.chain(file.differences.iter().map(|difference| format!("Difference: {difference}."))).collect()
+    let differences = file.differences.iter().map(|difference| match &difference.render {
+        Some(command) => format!("Difference: {difference}. Import the output of `{command}`."),
+        None => format!("Difference: {difference}."),
+    });
+    defects.chain(differences).collect()
 }

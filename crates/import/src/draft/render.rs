@@ -1,5 +1,6 @@
 //! Writes the text of a draft, and remembers the item that each line came from.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use serde_json::{Map, Value, json};
@@ -8,7 +9,8 @@ use super::Draft;
 use crate::cluster::{AddedController, Cluster, Node};
 use crate::model::{ANONYMOUS, Group, ServerAlias};
 use crate::remark::{Remark, RemarkKind};
-use crate::version;
+use crate::rules::{About, RuleClass};
+use crate::{files, version};
 
 /// Maximum width of a comment line, in columns.
 const WIDTH: usize = 110;
@@ -100,9 +102,37 @@ impl Draft {
             let Remark { reason, file, lines, .. } = group[0];
             let text = quoted(&format!("{}{more}: {reason}", subjects.join(", ")));
             let line = lines.first().map_or(String::new(), |line| format!(", \"line\": {line}"));
-            out.line(format!("    {{ \"text\": {text}, \"file\": {}{line} }},", quoted(file)));
+            out.line(format!("    {{ \"text\": {text}, \"file\": {}{line},", quoted(file)));
+            out.line(format!("      {} }},", self.keys_of_rule(&group).join(", ")));
         }
         out.line("  ],");
+    }
+
+    /// Returns the keys of an entry by which an audit accepts it, and decides which findings rest on it.
+    fn keys_of_rule(&self, group: &[&Remark]) -> Vec<String> {
+        let mut about = BTreeSet::new();
+        let mut facts = BTreeSet::new();
+        for remark in group {
+            let rule = remark.rule.as_ref().expect("only a harmless remark has no rule");
+            facts.extend(rule.facts.iter().map(ToString::to_string));
+            about.extend(match &rule.about {
+                About::Nothing => None,
+                About::Subject => Some(remark.subject.clone()),
+                About::File => {
+                    let path = files::join("", &remark.file);
+                    Some(files::between(&self.root, &path).unwrap_or(path))
+                }
+                About::Word(word) => Some(word.clone()),
+            });
+        }
+
+        let rule = group[0].rule.as_ref().expect("only a harmless remark has no rule");
+        let mut keys = vec![format!("\"name\": {}", quoted(rule.name))];
+        keys.extend((!about.is_empty()).then(|| format!("\"about\": {}", json!(about))));
+        keys.extend((rule.class == RuleClass::Unread).then(|| "\"unread\": true".to_owned()));
+        keys.extend((!facts.is_empty()).then(|| format!("\"facts\": {}", json!(facts))));
+        keys.extend(rule.render.iter().map(|command| format!("\"render\": {}", quoted(command))));
+        keys
     }
 
     fn render_clusters(&self, out: &mut Rendering) {

@@ -3,11 +3,13 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use scenario::ClusterFact;
+
 use super::Folder;
 use super::contents::File;
 use crate::inputs::Inputs;
 use crate::model::Inventory;
-use crate::{Files, ImportError, Location, Options, RemarkKind, files, terraform};
+use crate::{Files, ImportError, Location, Options, RemarkKind, files, rendering, rules, terraform};
 
 /// Where a cluster runs, which decides what else can bear on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,8 @@ pub struct Candidate<'a> {
     pub folder: String,
     /// The files that belong to it. The first defines the cluster.
     pub files: Vec<String>,
+    /// The script that installs its chart.
+    pub installer: Option<String>,
     /// The reason why it cannot be imported, if that is known beforehand.
     pub refusal: Option<ImportError>,
 }
@@ -50,6 +54,7 @@ impl<'a> Candidate<'a> {
             inputs: Inputs::default(),
             folder: files::parent(file).to_owned(),
             files: vec![file.to_owned()],
+            installer: None,
             refusal: None,
         }
     }
@@ -73,11 +78,16 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// Adds an example in place of a file of values that the folder lacks.
-    pub fn add_example(&mut self, file: &'a File) {
-        self.add_input(file);
+    /// Notes that an input is an example, which stands in for the real values and decides these facts.
+    pub fn mark_example(&mut self, file: &File, facts: &[ClusterFact]) {
+        self.inputs.variable_files.retain(|name| *name != file.name);
         let reason = "only an example, but the folder has no other values; pass the real file, or this one, after the folder";
-        self.inputs.remarks.difference(&Location::line(&file.name, 1), files::name(&file.name), reason);
+        self.inputs.remarks.difference(
+            rules::EXAMPLE_VALUES.with(facts),
+            &Location::line(&file.name, 1),
+            files::name(&file.name),
+            reason,
+        );
     }
 
     /// Reads the inputs to learn what they define, and adds the files that they refer to.
@@ -92,6 +102,10 @@ impl<'a> Candidate<'a> {
     pub fn explain(&self, mut error: ImportError) -> ImportError {
         if let Some(remark) = self.inputs.remarks.list.iter().find(|it| it.kind == RemarkKind::Difference) {
             error.help += &format!("\n  = note: {remark}");
+        }
+        let of_remarks = self.inputs.remarks.list.iter().find_map(|it| it.rule.as_ref()?.render.as_ref());
+        if let Some(command) = of_remarks.or(self.inputs.render.as_ref()) {
+            error.help += &format!("\n  = note: to render the files: {}", rendering::audit(command, &[]));
         }
         error
     }

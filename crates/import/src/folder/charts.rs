@@ -5,17 +5,19 @@ use std::rc::Rc;
 
 use super::candidate::{Candidate, Platform};
 use super::contents::File;
+use super::helm_commands::HelmCommand;
 use super::kustomize::Kustomizations;
 use super::{Folder, paths};
-use crate::files;
-use crate::recognise::charts::{Dependency, Installation, evident_values, installations};
+use crate::recognise::charts::{Dependency, Installation, evident_values, installations, major_version};
 use crate::recognise::{Content, Syntax, at, text};
 use crate::yaml::Node;
+use crate::{files, rendering, rules};
 
 const DESCRIPTION: &str = "values for Bitnami's chart";
 
 pub fn candidates(folder: &Folder) -> Vec<Candidate<'_>> {
     let mut all = of_installations(folder);
+    let installed = all.len();
     let copies = copies(folder);
     let mut has_dependency = false;
     for file in folder.about_kafka() {
@@ -41,7 +43,47 @@ pub fn candidates(folder: &Folder) -> Vec<Candidate<'_>> {
     };
     let loose: Vec<&File> = folder.about_kafka().filter(is_loose).collect();
     all.extend(of_loose_values(folder, &loose, &copies));
+
+    let commands = HelmCommand::all_in(folder);
+    all[installed..].iter_mut().for_each(|candidate| follow_commands(folder, &commands, candidate));
     all
+}
+
+/// Takes the chart's version from the commands that install a candidate's values, and notes what else they pass.
+fn follow_commands(folder: &Folder, commands: &[HelmCommand], candidate: &mut Candidate<'_>) {
+    let main = &candidate.files[0];
+    let is_own =
+        |it: &&HelmCommand| it.values.contains(main) || files::join(&it.chart, "values.yaml") == *main;
+    let own: Vec<&HelmCommand> = commands.iter().filter(is_own).collect();
+    let has_other_files = |it: &HelmCommand| it.values.iter().any(|name| !candidate.files.contains(name));
+    let Some(best) = own.iter().min_by_key(|it| (has_other_files(it), it.version.is_none())) else { return };
+    let inputs = &mut candidate.inputs;
+    inputs.render = Some(best.template(folder));
+
+    let is_local = folder.file(&files::join(&best.chart, "Chart.yaml")).is_some();
+    let is_of_bitnami = inputs.render.as_ref().is_some_and(|it| it.contains("bitnami"))
+        && files::name(&best.chart) == "kafka";
+    let mut versions = own.iter().filter_map(|it| it.version.as_deref()).map(major_version);
+    if let Some(first) = versions.next()
+        && versions.all(|other| other == first)
+        && is_of_bitnami
+        && !is_local
+    {
+        inputs.chart_version = first;
+    }
+
+    // values-prod.yaml was merged over values.yaml, but Helm does that by itself only within a chart.
+    let lacks_files = !is_local && candidate.files.iter().any(|name| !best.values.contains(name));
+    if has_other_files(best) || lacks_files || best.sets_values() || !is_local && !is_of_bitnami {
+        let reason = "installs another chart, or other values, than those that were read";
+        inputs.remarks.difference(
+            rules::UNRENDERED.with(rules::EVERYTHING),
+            &best.location,
+            files::name(&best.location.file),
+            reason,
+        );
+    }
+    candidate.installer = Some(best.location.file.clone());
 }
 
 /// Returns the folders that have a copy of Bitnami's chart.
@@ -91,14 +133,12 @@ fn of_dependency<'a>(
         candidate.inputs.helm_values.extend(defaults.and_then(File::map).cloned());
         candidate.inputs.helm_values.extend(dependency.values(&parents));
         candidate.inputs.chart_version = dependency.version();
+        let render = rendering::of_chart(chart.folder(), variant.map(|file| file.name.as_str()).as_slice());
+        candidate.refusal = dependency.refusal(&render).or(candidate.refusal.take());
+        candidate.inputs.render = Some(render);
         dependency.is_enabled(&parents).then_some(candidate)
     };
-    let all: Vec<Candidate<'a>> =
-        [None].into_iter().chain(variants.map(Some)).filter_map(candidate).collect();
-    match dependency.refusal() {
-        Some(refusal) if !all.is_empty() => vec![Candidate::refused(folder, Platform::Kubernetes, refusal)],
-        _ => all,
-    }
+    [None].into_iter().chain(variants.map(Some)).filter_map(candidate).collect()
 }
 
 /// Returns the clusters of values that no file ties to a chart. `values-prod.yaml` is merged over `values.yaml`.
@@ -132,6 +172,14 @@ fn of_loose_values<'a>(folder: &'a Folder, loose: &[&'a File], copies: &[&str]) 
                 with_files(folder, variant.unwrap_or(base), [base].into_iter().chain(defaults));
             candidate.inputs.helm_values.extend(defaults.and_then(File::map).cloned());
             candidate.inputs.helm_values.extend([base].into_iter().chain(variant).filter_map(values));
+            let names = Vec::from_iter([base].into_iter().chain(variant).map(|file| file.name.as_str()));
+            candidate.inputs.chart_version = copy.and_then(|copy| version_of(folder, copy));
+            candidate.inputs.render = Some(match copy {
+                _ if is_nested => rendering::of_chart("CHART", &names),
+                Some(copy) => rendering::of_chart(copy, &names),
+                None => rendering::of_values(&names),
+            });
+
             let mut switches = candidate.inputs.helm_values.iter().map(|values| text(values, "enabled"));
             if !is_nested || switches.rfind(|switch| !switch.is_empty()) != Some("false") {
                 all.push(candidate);
@@ -196,6 +244,13 @@ fn with_files<'a>(folder: &Folder, main: &File, others: impl Iterator<Item = &'a
         }
     }
     candidate
+}
+
+fn version_of(folder: &Folder, chart: &str) -> Option<u32> {
+    let Content::Chart(chart) = folder.file(&files::join(chart, "Chart.yaml"))?.content() else {
+        return None;
+    };
+    chart.version
 }
 
 fn values_of<'a>(folder: &'a Folder, chart: &str) -> Option<&'a File> {

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use scenario::ClusterFact;
+
 use super::candidate::{Candidate, Platform};
 use super::contents::File;
 use super::{Folder, paths};
 use crate::model::Inventory;
 use crate::recognise::signs::{self, Sign};
 use crate::recognise::{Content, Syntax, at};
+use crate::rules::{self, Rule};
 use crate::yaml::Entry;
 use crate::{ImportError, Options, RemarkKind, counted, files, override_file};
 
@@ -69,9 +72,33 @@ impl<'a> Trial<'a> {
             return plain;
         };
 
-        candidate.add_example(example);
-        let filled = Trial::read(candidate, options);
-        if filled.essence() == plain.essence() { plain } else { filled }
+        candidate.add_input(example);
+        let mut filled = Trial::read(candidate, options);
+        if filled.essence() == plain.essence() {
+            return plain;
+        }
+        let facts = filled.facts_unlike(&plain);
+        filled.candidate.mark_example(example, &facts);
+        filled
+    }
+
+    /// Returns the facts in which another reading of the same files differs.
+    fn facts_unlike(&self, other: &Trial<'_>) -> Vec<ClusterFact> {
+        let (own, other) = match (&self.result, &other.result) {
+            (Ok(own), Ok(other)) if own.servers.len() == other.servers.len() => (own, other),
+            _ => return rules::EVERYTHING.to_vec(),
+        };
+
+        let mut rule =
+            rules::EXAMPLE_VALUES.with(if own.topics == other.topics { &[] } else { rules::TOPICS });
+        for (server, twin) in own.servers.iter().zip(&other.servers) {
+            let names = server.settings.iter().map(|setting| setting.name.as_str());
+            rule = names.filter(|name| server.value(name) != twin.value(name)).fold(rule, Rule::with_setting);
+            if server.version != twin.version {
+                rule = rule.with(&[ClusterFact::Version]);
+            }
+        }
+        rule.facts.into_owned()
     }
 
     fn read(mut candidate: Candidate<'a>, options: &Options<'_>) -> Trial<'a> {

@@ -16,6 +16,8 @@ static SEARCHED: Sign = Sign::new(
 /// Source code whose path suggests that it creates topics or a cluster. Reading all code would take most of the time.
 static PROGRAM: Sign =
     Sign::new(r"(?i)(kafka|topic|admin|msk|stack|scripts/).*\.(java|kt|scala|py|go|js|mjs|ts|cs|rs|rb)$");
+/// A script may install a chart with Kafka in it, and not say so.
+static HELM: Sign = Sign::new(r"\bhelm ");
 const UTF_16_MARK: &[u8] = b"\xff\xfe";
 
 /// The files in one or more folders. All names have `/` between their parts, and begin at the working directory.
@@ -60,7 +62,11 @@ impl Folder {
         self.count += 1;
         let syntax = Syntax::of_name(name);
         // Windows PowerShell saves its scripts in UTF-16, in which no sign is found.
-        if syntax.is_none() && !bytes.starts_with(UTF_16_MARK) && !signs::KAFKA.is_in(bytes) {
+        if syntax.is_none()
+            && !bytes.starts_with(UTF_16_MARK)
+            && !signs::KAFKA.is_in(bytes)
+            && !HELM.is_in(bytes)
+        {
             return;
         }
 

@@ -12,11 +12,12 @@ use super::kustomize::Kustomizations;
 use super::servers::{self, ServerSet, may_be_same_namespace};
 use super::{Folder, paths};
 use crate::image::Image;
+use crate::kubernetes::facts_of;
 use crate::recognise::signs::{self, Sign};
 use crate::recognise::topics::{MANAGER, changes_topics};
 use crate::recognise::{Syntax, at, items, text, texts, unsupported};
 use crate::yaml::Node;
-use crate::{Options, counted};
+use crate::{Options, counted, rules};
 
 type Resource = Rc<Node>;
 
@@ -106,7 +107,12 @@ impl<'a> Manifests<'a> {
             };
             for topic in foreign.into_iter().filter(may_be_shared) {
                 let reason = "left out, because another Kafka of the same name is nearer to it";
-                candidate.inputs.remarks.difference(&topic.location(), title(topic), reason);
+                candidate.inputs.remarks.difference(
+                    rules::UNREAD_TOPICS,
+                    &topic.location(),
+                    title(topic),
+                    reason,
+                );
             }
         }
         self.kustomizations.add_differences(&mut candidate);
@@ -214,7 +220,12 @@ impl<'a> Manifests<'a> {
                 let used = self.folder.short_name(file(best));
                 let reason =
                     format!("defined otherwise in {used}, which was used; to choose, pass the files");
-                candidate.inputs.remarks.difference(&rival.location(), title(rival), reason);
+                candidate.inputs.remarks.difference(
+                    rules::AMBIGUOUS.with(&facts_of(rival)),
+                    &rival.location(),
+                    title(rival),
+                    reason,
+                );
             }
             chosen.push(best);
         }

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use scenario::text::quote_argument;
-
 use super::Folder;
 use super::candidate::Candidate;
 use super::contents::File;
 use super::kubernetes::{kind, name};
-use crate::files;
+use crate::kubernetes::facts_of;
 use crate::recognise::charts::embedded;
 use crate::recognise::{at, items, text, texts};
+use crate::remark::Remarks;
 use crate::yaml::Node;
+use crate::{files, rendering, rules};
 
 const FILE_NAMES: [&str; 2] = ["kustomization.yaml", "kustomization.yml"];
 const MEMBERS: [&str; 3] = ["resources", "bases", "components"];
@@ -30,7 +30,8 @@ pub struct Kustomizations<'a> {
     roots: BTreeMap<&'a str, &'a Rc<Node>>,
     /// For each file or folder, the folders of the kustomizations that include it, directly or not.
     includers: BTreeMap<String, BTreeSet<&'a str>>,
-    embedded: Vec<&'a Rc<Node>>,
+    /// Resources of Flux and Argo CD, each with the node that has its lists.
+    embedded: Vec<(&'a Rc<Node>, &'a Rc<Node>)>,
     patch_files: BTreeSet<String>,
 }
 
@@ -53,7 +54,11 @@ impl<'a> Kustomizations<'a> {
 
         let lists_of =
             |resource: &'a Rc<Node>| at(resource, EMBEDDED.iter().find(|(it, _)| *it == kind(resource))?.1);
-        let embedded = folder.about_kafka().flat_map(File::resources).filter_map(lists_of).collect();
+        let embedded = folder
+            .about_kafka()
+            .flat_map(File::resources)
+            .filter_map(|it| Some((it, lists_of(it)?)))
+            .collect();
         let patch_files = roots.values().flat_map(|root| paths(root, &PATCHES)).collect();
         Kustomizations { folder, roots, includers, embedded, patch_files }
     }
@@ -76,30 +81,56 @@ impl<'a> Kustomizations<'a> {
     pub fn add_differences_for(&self, resources: &[Rc<Node>], candidate: &mut Candidate<'_>) {
         let tops: BTreeSet<&str> =
             candidate.files.iter().filter_map(|file| self.includers.get(file)).flatten().copied().collect();
-        let mut changes = Vec::new();
+        let has_charts = |top: &str| {
+            self.roots
+                .iter()
+                .any(|(path, root)| at(root, "helmCharts").is_some() && self.includers[*path].contains(top))
+        };
+        let remarks = &mut candidate.inputs.remarks;
         for (path, root) in &self.roots {
             // A component changes the resources of whatever includes it.
-            let users = &self.includers[*path];
-            let top =
-                tops.get(path).or(users.intersection(&tops).next().filter(|_| kind(root) == "Component"));
-            changes.extend(top.and_then(|top| Some((*top, self.first_change(root, resources)?))));
+            if !tops.contains(path) && kind(root) != "Component" {
+                continue;
+            }
+            // What is deployed is an overlay that no other includes.
+            let users: Vec<&str> = self.includers[*path].intersection(&tops).copied().collect();
+            let fewest = users.iter().map(|top| self.includers[*top].len()).min();
+            for top in users.into_iter().filter(|top| Some(self.includers[*top].len()) == fewest) {
+                let command = rendering::of_kustomization(top, has_charts(top));
+                self.report(root, resources, self.folder.short_name(top), &command, remarks);
+            }
         }
-        changes.extend(
-            self.embedded.iter().filter_map(|root| Some(("FOLDER", self.first_change(root, resources)?))),
-        );
+        for (deployer, root) in &self.embedded {
+            self.report(root, resources, name(deployer), &rendering::of_deployer(deployer), remarks);
+        }
+    }
 
-        let Some((top, _)) = changes.first() else { return };
-        let top = quote_argument(if top.is_empty() { "." } else { top });
-        let reason = format!(
-            "Kustomize's changes were not applied; for those, run `kubectl kustomize {top} | highwater audit -`"
-        );
-        for (_, change) in &changes {
-            candidate.inputs.remarks.difference(
-                &change.location(),
-                files::name(&change.origin.file),
-                &reason,
-            );
-        }
+    fn report(
+        &self,
+        root: &Rc<Node>,
+        resources: &[Rc<Node>],
+        overlay: &str,
+        command: &str,
+        remarks: &mut Remarks,
+    ) {
+        let Some(change) = self.first_change(root, resources).or_else(|| self.missing_topics(root)) else {
+            return;
+        };
+        let changed =
+            resources.iter().filter(|it| self.first_change(root, std::slice::from_ref(*it)).is_some());
+        let rule =
+            rules::UNRENDERED.with(&Vec::from_iter(changed.flat_map(facts_of))).rendered_by(Some(command));
+        let reason = format!("Kustomize's changes for {overlay} were not applied");
+        remarks.difference(rule, &change.location(), files::name(&change.origin.file), reason);
+    }
+
+    /// Returns a member that may have topics, and is not in the folder.
+    fn missing_topics(&self, root: &Rc<Node>) -> Option<Rc<Node>> {
+        lists(root, &MEMBERS).into_iter().find(|item| {
+            let path = path(item);
+            let may_have_topics = texts(item).concat().to_ascii_lowercase().contains("topic");
+            may_have_topics && self.folder.file(&path).is_none() && !self.roots.contains_key(path.as_str())
+        })
     }
 
     fn first_change(&self, root: &Rc<Node>, resources: &[Rc<Node>]) -> Option<Rc<Node>> {
@@ -110,15 +141,9 @@ impl<'a> Kustomizations<'a> {
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '@']))
             })
         };
-        let is_missing = |item: &Rc<Node>| {
-            let path = path(item);
-            let may_have_topics = texts(item).concat().to_ascii_lowercase().contains("topic");
-            may_have_topics && self.folder.file(&path).is_none() && !self.roots.contains_key(path.as_str())
-        };
         let patch = lists(root, &PATCHES).into_iter().find(|patch| self.applies(patch, resources));
         patch
             .or_else(|| lists(root, &BY_NAME).into_iter().find(is_used))
-            .or_else(|| lists(root, &MEMBERS).into_iter().find(is_missing))
             .or_else(|| lists(root, &PLUGINS).pop())
     }
 

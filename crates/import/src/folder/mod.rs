@@ -10,6 +10,7 @@ mod candidate;
 mod charts;
 mod compose;
 mod contents;
+mod helm_commands;
 mod kubernetes;
 mod kustomize;
 mod paths;
@@ -20,7 +21,7 @@ mod terraform;
 pub use contents::Folder;
 
 use crate::recognise::Content;
-use crate::{ImportError, Imported, Location, Options, files, name_list};
+use crate::{ImportError, Imported, Location, Options, files, name_list, rules};
 use candidate::{Beside, Candidate};
 
 /// The cluster that was imported from a folder.
@@ -155,14 +156,20 @@ impl Folder {
         skipped::add_differences(self, &chosen, others, &mut inventory.remarks);
         for file in self.named().filter(|file| !chosen.files.contains(&file.name)) {
             let reason = "was passed, but is no part of this cluster";
-            inventory.remarks.difference(&Location::file(&file.name), self.short_name(&file.name), reason);
+            inventory.remarks.difference(
+                rules::UNREAD_FILE,
+                &Location::file(&file.name),
+                self.short_name(&file.name),
+                reason,
+            );
         }
 
         let names: Vec<&str> = chosen.files.iter().map(String::as_str).collect();
-        let imported = crate::finish(&names, inventory, project)?;
+        let imported = crate::finish(&names, &self.root, inventory, project)?;
         let short: Vec<&str> = names.iter().map(|name| self.short_name(name)).collect();
         let read = format!("Read {} ({}).", name_list(&short), chosen.description);
         let summary = [read].into_iter().chain(skipped::summary(self, &chosen.files, others.len())).collect();
-        Ok(FolderImport { imported, name: chosen.name, files: chosen.files, summary })
+        let name = options.cluster.map_or(chosen.name.clone(), |part| format!("{}:{part}", chosen.name));
+        Ok(FolderImport { imported, name, files: chosen.files, summary })
     }
 }

@@ -8,14 +8,15 @@ use scenario::text::quote_argument;
 use super::candidate::{Candidate, Platform};
 use super::contents::File;
 use super::kubernetes::{cluster_label, has_topic_command, kind, title};
-use super::{Folder, charts, paths};
+use super::{Folder, charts, helm_commands, paths};
 use crate::recognise::signs::{self, Sign};
 use crate::recognise::topics::{self, changes_topics};
 use crate::recognise::{Content, Syntax, text, unsupported};
 use crate::remark::Remarks;
+use crate::rules::{self, Rule};
 use crate::terraform::outline;
 use crate::yaml::Node;
-use crate::{EXPECTED_FILES, ImportError, Location, counted, files, name_list};
+use crate::{EXPECTED_FILES, ImportError, Location, counted, files, name_list, rendering};
 
 const TOPICS_REASON: &str = "may create or change topics, which were not imported";
 /// The topics of a program's tests are not those of the cluster.
@@ -28,7 +29,8 @@ static SERVER_VARIABLE: Sign =
 static TOPIC_COMMAND: Sign = Sign::new(r"^[^#\n]*--(create|alter|execute)([^-\w]|$)");
 static ZOOKEEPER_IMAGE: Sign = Sign::new(r"^ *image:.*zookeeper");
 static ZOOKEEPER_ADDRESS: Sign = Sign::new(r"(?i)^[^#\n]*zookeeper[._]connect\b");
-static CHART_USE: Sign = Sign::new(r#"helm (install|upgrade)(.|\\\r?\n)*kafka|chart *[:=].*kafka["']?\s*$"#);
+static CHART_USE: Sign =
+    Sign::new(r#"helm (.* )?(install|upgrade)(.|\\\r?\n)*kafka|chart *[:=].*kafka["']?\s*$"#);
 
 /// Something that was skipped, although it may bear on a cluster.
 struct Stray<'a> {
@@ -37,6 +39,7 @@ struct Stray<'a> {
     line: usize,
     reason: String,
     reach: Reach,
+    rule: Rule,
 }
 
 /// The clusters on which a [`Stray`] can bear.
@@ -56,14 +59,19 @@ pub fn unsupported_clusters<'a>(folder: &Folder, known: &[Candidate<'_>]) -> Vec
     let mut seen = BTreeSet::new();
     let mut all = Vec::new();
     for file in searched(folder).into_iter().filter(|file| !taken.contains(&file.name)) {
-        let Some((platform, mut refusal)) = refusal(file, has_values) else { continue };
-        let chart =
-            folder.chart_around(&file.name).filter(|_| matches!(file.content(), Content::Unsupported(_)));
+        let Some((platform, mut refusal)) = refusal(folder, file, has_values) else { continue };
+        let chart = helm_commands::top_chart(folder, &file.name)
+            .filter(|_| matches!(file.content(), Content::Unsupported(_)));
         if let Some(chart) = chart {
-            let chart = quote_argument(if chart.is_empty() { "." } else { chart });
             refusal.message =
                 "found a Helm chart with its own templates for Kafka, which must be rendered".to_owned();
-            refusal.help = format!("helm template kafka {chart} | highwater audit -");
+            let commands = Vec::from_iter(
+                helm_commands::of_environments(folder, chart).iter().map(|it| rendering::audit(it, &[])),
+            );
+            refusal.help = match &commands[..] {
+                [only] => only.clone(),
+                _ => format!("choose an environment:\n    {}", commands.join("\n    ")),
+            };
         }
         // The templates of a chart, or the files of Ansible, are one cluster.
         if seen.insert((chart, refusal.help.clone())) {
@@ -77,7 +85,7 @@ pub fn unsupported_clusters<'a>(folder: &Folder, known: &[Candidate<'_>]) -> Vec
     all
 }
 
-fn refusal(file: &File, has_values: bool) -> Option<(Platform, ImportError)> {
+fn refusal(folder: &Folder, file: &File, has_values: bool) -> Option<(Platform, ImportError)> {
     let source = file.source();
     let is_template = match file.content() {
         Content::Unsupported(_) | Content::Properties => true,
@@ -88,7 +96,7 @@ fn refusal(file: &File, has_values: bool) -> Option<(Platform, ImportError)> {
         || unsupported::template(&source).filter(|_| is_template && signs::SERVER.is_in(&file.text));
     let install = || {
         let line = signs::INSTALL.line_in(&file.text).filter(|_| !has_values)?;
-        Some(unsupported::installation(Location::line(&file.name, line)))
+        Some(unsupported::installation(Location::line(&file.name, line), &render_of_installer(folder, file)))
     };
     (unsupported::cloud(&source).map(|it| (Platform::Cloud, it)))
         .or_else(|| {
@@ -99,6 +107,18 @@ fn refusal(file: &File, has_values: bool) -> Option<(Platform, ImportError)> {
         })
         .or_else(|| Some((Platform::Compose, unsupported::redpanda(&source)?)))
         .or_else(|| Some((Platform::Kubernetes, install()?)))
+}
+
+/// Returns the command that renders what a script, a helmfile or Terraform installs.
+fn render_of_installer(folder: &Folder, file: &File) -> String {
+    let commands = helm_commands::HelmCommand::all_in(folder);
+    match commands.iter().find(|it| it.location.file == file.name && files::name(&it.chart) == "kafka") {
+        Some(command) => command.template(folder),
+        None if file.name.contains("helmfile") => {
+            format!("helmfile -f {} template", rendering::path(&file.name))
+        }
+        None => rendering::of_release("RELEASE", ""),
+    }
 }
 
 /// Adds a difference for all that was skipped and may bear on the chosen cluster, unless it belongs to another.
@@ -126,16 +146,25 @@ pub fn add_differences(
         let is_taken = match stray.resource {
             Some(it) if kind(it).starts_with("Kafka") && kafkas.contains(cluster_label(it)) => true,
             Some(resource) => taken_resources.contains(&resource.location()),
+            // The values that this script passes have been judged already.
+            None if stray.reach == Reach::Charts && chosen.installer.as_ref() == Some(&stray.file.name) => {
+                true
+            }
             None => taken_files.contains(&stray.file.name),
         };
         if is_taken || others.iter().any(|other| stray.is_rather_of(other, chosen)) {
             continue;
         }
         let subject = stray.resource.map_or(files::name(&stray.file.name).to_owned(), title);
-        remarks.difference(&Location::line(&stray.file.name, stray.line), subject, stray.reason);
+        remarks.difference(stray.rule, &Location::line(&stray.file.name, stray.line), subject, stray.reason);
     }
     for (name, reason) in &folder.unread {
-        remarks.difference(&Location::file(name), files::name(name), format!("not read: {reason}"));
+        remarks.difference(
+            rules::UNREAD_FILE,
+            &Location::file(name),
+            files::name(name),
+            format!("not read: {reason}"),
+        );
     }
 }
 
@@ -166,7 +195,12 @@ fn report_companions<'a>(
     let reason =
         format!("may belong to this cluster; to read the files together, run `highwater audit {arguments}`");
     for file in &companions {
-        remarks.difference(&Location::line(&file.name, 1), files::name(&file.name), &reason);
+        remarks.difference(
+            rules::UNREAD_FILE.with(if lacks_zookeeper { rules::CONTROLLERS } else { &[] }),
+            &Location::line(&file.name, 1),
+            files::name(&file.name),
+            &reason,
+        );
     }
     companions.into_iter().map(|file| &file.name).collect()
 }
@@ -213,6 +247,11 @@ fn strays(folder: &Folder) -> Vec<Stray<'_>> {
                 line: resource.line,
                 reason: reason.to_owned(),
                 reach: Reach::Deployed,
+                rule: rules::UNREAD_RESOURCE.with(if kind(resource) == "KafkaNodePool" {
+                    rules::NODES
+                } else {
+                    &[]
+                }),
             };
             all.extend(reason_of_resource(resource).map(stray));
         }
@@ -238,37 +277,50 @@ fn reason_of_resource(resource: &Rc<Node>) -> Option<&'static str> {
 
 fn stray_file<'a>(folder: &Folder, file: &'a File) -> Option<Stray<'a>> {
     let text = file.text.as_str();
-    let stray = |line: usize, reason: &str, reach: Reach| {
-        Some(Stray { file, resource: None, line: line.max(1), reason: reason.to_owned(), reach })
+    let stray = |rule: Rule, line: usize, reason: &str, reach: Reach| {
+        Some(Stray { file, resource: None, line: line.max(1), reason: reason.to_owned(), reach, rule })
     };
+    let nodes = if text.contains("KafkaNodePool") { rules::NODES } else { &[] };
     match file.content() {
         Content::Resources(_) => return None,
         Content::Unreadable(error) if may_define_cluster(text) => {
-            return stray(error.location.line, &format!("not read: {}", error.message), Reach::Any);
-        }
-        Content::Unsupported(error) if signs::PART.is_in(text) => {
             return stray(
+                rules::UNREAD_FILE.with(nodes),
                 error.location.line,
-                "a template for topics or nodes, which was not rendered",
-                Reach::Deployed,
+                &format!("not read: {}", error.message),
+                Reach::Any,
             );
         }
+        Content::Unsupported(error) if signs::PART.is_in(text) => {
+            let mut reason = "a template for topics or nodes, which was not rendered".to_owned();
+            if let Some(chart) = helm_commands::top_chart(folder, &file.name) {
+                let commands = helm_commands::of_environments(folder, chart).join("` or `");
+                reason += &format!("; pass the cluster's files with the output of `{commands}`");
+            }
+            return stray(rules::UNREAD_TOPICS.with(nodes), error.location.line, &reason, Reach::Deployed);
+        }
         Content::Terraform if signs::PART.is_in(text) || outline(&file.source()).has_topics => {
-            return stray(signs::PART.line_in(text).unwrap_or(1), TOPICS_REASON, Reach::Any);
+            return stray(
+                rules::UNREAD_TOPICS,
+                signs::PART.line_in(text).unwrap_or(1),
+                TOPICS_REASON,
+                Reach::Any,
+            );
         }
         _ => {}
     }
 
     if let Some(line) = signs::PART.line_in(text) {
-        return stray(line, TOPICS_REASON, Reach::Deployed);
+        return stray(rules::UNREAD_TOPICS.with(nodes), line, TOPICS_REASON, Reach::Deployed);
     }
     if let Some(line) = line_of_topics(folder, file) {
-        return stray(line, TOPICS_REASON, Reach::Any);
+        return stray(rules::UNREAD_TOPICS, line, TOPICS_REASON, Reach::Any);
     }
     let is_layer = matches!(file.content(), Content::Compose(_) | Content::Environment)
         && !paths::is_example(&file.name);
     if let Some(line) = SERVER_VARIABLE.line_in(text).filter(|_| is_layer) {
         return stray(
+            rules::UNREAD_FILE.with(rules::SETTINGS),
             line,
             "has settings for servers, but `docker compose up` does not read it by itself",
             Reach::Compose,
@@ -276,7 +328,9 @@ fn stray_file<'a>(folder: &Folder, file: &'a File) -> Option<Stray<'a>> {
     }
     let line =
         CHART_USE.line_in(text).filter(|_| signs::SET_VALUE.is_in(text) || signs::DURABILITY.is_in(text))?;
-    stray(line, "may give the chart further values, which were not read", Reach::Charts)
+    let rule =
+        rules::UNRENDERED.with(rules::EVERYTHING).rendered_by(Some(&render_of_installer(folder, file)));
+    stray(rule, line, "may give the chart further values, which were not read", Reach::Charts)
 }
 
 fn may_define_cluster(text: &str) -> bool {

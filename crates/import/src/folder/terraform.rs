@@ -10,7 +10,7 @@ use super::{Folder, paths};
 use crate::recognise::signs::{self, Sign};
 use crate::recognise::{Content, Syntax, unsupported};
 use crate::terraform::outline;
-use crate::{ImportError, Location, Options, files, implied_values};
+use crate::{ImportError, Location, Options, files, implied_values, rules};
 
 static LOCAL_CALL: Sign = Sign::new(r#"source\s*=\s*"\."#);
 
@@ -83,11 +83,16 @@ fn of_root<'a>(folder: &Folder, root: &str, modules: &Modules<'a>) -> Option<Can
             let is_for_kafka = signs::KAFKA.is_in(files::name(path)) || caller.text.contains("broker");
             !modules.contains_key(path.as_str()) && caller.mentions_kafka && is_for_kafka
         })?;
+        let is_outside = files::between(&folder.root, missing).is_none_or(|path| path.starts_with(".."));
+        let is_behind_link = folder.unread.keys().any(|link| files::relative_to(missing, link).is_some());
         let [first, missing, name] = [folder.root.as_str(), missing.as_str(), folder.short_name(root)]
             .map(|path| quote_argument(if path.is_empty() { "." } else { path }));
         let message = format!("found a call of the module in `{missing}`, which is not in the folder");
-        // The module's folder may have further clusters, such as its other examples.
-        let help = format!("pass both folders, with the arguments `{first} {missing} --cluster {name}`");
+        let help = match is_outside || is_behind_link {
+// The module's folder may have further clusters, such as its other examples.
+true => format!("if it exists, pass both folders, with the arguments `{first} {missing} --cluster {name}`"),
+false => "there are no Terraform files at that path; correct the module's source, or check out its submodule".to_owned(),
+};
         return Some(Candidate::refused(
             folder,
             Platform::Cloud,
@@ -138,7 +143,8 @@ fn with_values<'a>(
     };
     let mut all: Vec<Candidate<'a>> = variants.iter().map(with_variant).collect();
     if let Some(example) = examples.first().filter(|_| !is_complete) {
-        plain.add_example(example);
+        plain.add_input(example);
+        plain.mark_example(example, rules::EVERYTHING);
     }
     all.extend((is_complete || all.is_empty()).then_some(plain));
     all

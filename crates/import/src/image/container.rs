@@ -8,7 +8,7 @@ use crate::location::Passage;
 use crate::model::{Inventory, Server};
 use crate::remark::Remarks;
 use crate::script::{self, Cause, Invocation, ReadMounted, Script, Text, WrittenFile, may_change_topics};
-use crate::{ImportError, Location};
+use crate::{ImportError, Location, rules};
 
 #[derive(Clone)]
 pub struct Container<'a> {
@@ -109,6 +109,11 @@ impl Container<'_> {
             other => other != Vendor::Unknown,
         };
 
+        // What was not followed of a server's own script may add settings.
+        inventory.remarks.amend(script.first_remark, |rule| {
+            if rule.name == rules::UNREAD_SCRIPT.name { rule.with_defaults() } else { rule }
+        });
+
         let mut variables = self.variables.to_vec();
         for assigned in &script.assignments {
             variables.retain(|known| known.name != assigned.name);
@@ -125,7 +130,12 @@ impl Container<'_> {
 
         if script.starts_nothing {
             let reason = "its command does not seem to start Kafka, but the server is taken to run";
-            inventory.remarks.difference(&self.command.start, server.names[0].clone(), reason);
+            inventory.remarks.difference(
+                rules::MAY_NOT_START,
+                &self.command.start,
+                server.names[0].clone(),
+                reason,
+            );
         }
         for (pattern, location) in &script.removed {
             script::check_removal(pattern, location, &server.log_dirs(), &mut inventory.remarks);

@@ -4,7 +4,7 @@ use super::variables::Meaning;
 use super::{Variable, Vendor};
 use crate::model::{Inventory, Server, Setting, Spelling};
 use crate::script::{self, ReadMounted, Script, WrittenFile};
-use crate::{ImportError, Location, files, properties};
+use crate::{ImportError, Location, files, properties, rules};
 
 /// The settings in which the `server.properties` that Kafka ships differs from Kafka's defaults.
 const SHIPPED: [(&str, &str); 3] = [
@@ -82,7 +82,12 @@ impl Startup<'_> {
         if self.script.files.iter().any(is_lost) {
             let reason =
                 "the command's edits of a properties file are not followed; add those settings to \"config\"";
-            inventory.remarks.difference(&self.command, server.names[0].clone(), reason);
+            inventory.remarks.difference(
+                rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+                &self.command,
+                server.names[0].clone(),
+                reason,
+            );
         }
         Ok(())
     }
@@ -116,7 +121,12 @@ impl Startup<'_> {
             add_defaults(&SHIPPED, server);
         } else {
             let reason = "this file is not mounted, so its settings are missing; add them to \"config\"";
-            inventory.remarks.difference(&self.command, name.clone(), reason);
+            inventory.remarks.difference(
+                rules::UNREAD_SETTINGS.with_defaults(),
+                &self.command,
+                name.clone(),
+                reason,
+            );
         }
         Ok(())
     }
@@ -150,7 +160,12 @@ impl Startup<'_> {
             }
             Vendor::Unknown => {
                 self.read_file(own_file, server, inventory)?;
-                inventory.remarks.difference(&server.location, server.names[0].clone(), UNKNOWN_RULES);
+                inventory.remarks.difference(
+                    rules::UNKNOWN_IMAGE.with_defaults(),
+                    &server.location,
+                    server.names[0].clone(),
+                    UNKNOWN_RULES,
+                );
             }
             Vendor::Confluent | Vendor::Strimzi => {}
         }
@@ -173,7 +188,12 @@ impl Startup<'_> {
                 server.default_log_dir = Some("/tmp/kraft-combined-logs");
             }
         } else if !settings.contains(&"KAFKA_PROCESS_ROLES") {
-            inventory.remarks.defect(&server.location, server.names[0].clone(), NEEDS_ROLES);
+            inventory.remarks.defect(
+                rules::INVALID_SETTING.about("process.roles").with_setting("process.roles"),
+                &server.location,
+                server.names[0].clone(),
+                NEEDS_ROLES,
+            );
         }
         Ok(())
     }
@@ -196,7 +216,12 @@ impl Startup<'_> {
                 }
                 Some((passage, Err(reason))) => {
                     let reason = format!("this file was not read, so its settings are missing: {reason}");
-                    inventory.remarks.difference(&server.location, passage.start.file, reason);
+                    inventory.remarks.difference(
+                        rules::UNREAD_SETTINGS.with_defaults().about(path),
+                        &server.location,
+                        passage.start.file,
+                        reason,
+                    );
                 }
             }
         }
@@ -219,7 +244,12 @@ impl Startup<'_> {
             if ignored != Some(NO_SCRIPT)
                 && let Some(reason) = self.vendor.unchecked_reason(variable, self.variables)
             {
-                inventory.remarks.difference(&location, written, reason);
+                inventory.remarks.difference(
+                    rules::UNKNOWN_VALUE.with_variable(&written),
+                    &location,
+                    written,
+                    reason,
+                );
                 continue;
             }
             // Debezium's word for both roles.

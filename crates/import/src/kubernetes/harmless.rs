@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use super::{at, peek, scalars};
 use crate::remark::Remarks;
+use crate::rules::Rule;
 use crate::unread::{Harmless, report_tree_with_defaults};
 use crate::yaml::{Node, Value};
 
@@ -88,10 +89,10 @@ pub fn dismiss(root: &Rc<Node>, path: &str, reason: &str, remarks: &mut Remarks)
 }
 
 /// Records the key at `path` as a difference, with a better reason than that it is unknown.
-pub fn doubt(root: &Rc<Node>, path: &str, reason: &str, remarks: &mut Remarks) {
+pub fn doubt(rule: Rule, root: &Rc<Node>, path: &str, reason: &str, remarks: &mut Remarks) {
     if let Some(node) = written(root, path) {
         node.mark_read();
-        remarks.difference(&node.location(), path, reason);
+        remarks.difference(rule, &node.location(), path, reason);
     }
 }
 

@@ -3,7 +3,8 @@
 use super::environment::has_placeholder;
 use crate::image::Variable;
 use crate::model::{Server, Setting};
-use crate::remark::{RemarkKind, Remarks};
+use crate::remark::Remarks;
+use crate::rules;
 
 const ID_SETTINGS: [&str; 2] = ["node.id", "broker.id"];
 const VOTERS: &str = "controller.quorum.voters";
@@ -16,21 +17,19 @@ pub fn check_id(server: &Server, variables: &[Variable], is_certain: bool, remar
     if is_certain && !has_id && server.value("process.roles").is_some() {
         let reason =
             "not in the files, although Kafka does not start without it; each pod is taken to have its own";
-        remarks.difference(&server.location, "node.id", reason);
+        remarks.difference(rules::MAY_NOT_START, &server.location, "node.id", reason);
     }
 
     for id in ID_SETTINGS.into_iter().filter_map(|name| server.setting(name)) {
         let is_unchanged = variables.iter().any(|it| it.name == id.written && it.value == id.value);
         let value = id.value.trim();
         if is_unchanged && !value.is_empty() && value.parse::<i32>().is_err() && !has_placeholder(value) {
-            let (kind, result) = match is_certain {
-                true => (RemarkKind::Defect, "so Kafka does not start"),
-                false => {
-                    (RemarkKind::Difference, "so the image or a script is taken to compute each pod's id")
-                }
+            let (rule, result) = match is_certain {
+                true => (rules::INVALID_SETTING.with_setting(&id.name), "so Kafka does not start"),
+                false => (rules::MAY_NOT_START, "so the image or a script is taken to compute each pod's id"),
             };
             let reason = format!("it is not a number, and Kubernetes runs no shell on it, {result}");
-            remarks.add(kind, &id.location, id.written.clone(), reason);
+            remarks.add(Some(rule), &id.location, id.written.clone(), reason);
         }
     }
 }
@@ -50,7 +49,7 @@ pub fn resolve_identity(server: &mut Server, remarks: &mut Remarks) {
     let has_id = |voter: &str| voter.split_once('@').is_some_and(|(id, _)| id.trim().parse::<u32>().is_ok());
     if let Some(voters) = server.setting(VOTERS).filter(|voters| !voters.value.split(',').all(has_id)) {
         let reason = "known only at run time, so all controllers are taken to be voters";
-        remarks.difference(&voters.location, &voters.written, reason);
+        remarks.difference(rules::ASSUMED_CONTROLLERS, &voters.location, &voters.written, reason);
         server.settings.retain(|setting| setting.name != VOTERS);
     }
     let voters = server.value(VOTERS).unwrap_or_default();

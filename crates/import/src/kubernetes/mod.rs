@@ -13,13 +13,16 @@ mod workload;
 
 use std::rc::Rc;
 
+use scenario::ClusterFact;
+
 pub use placement::place_spread_pods;
 
 use super::location::Passage;
 use super::model::{Inventory, Server, Setting};
 use super::remark::Remarks;
 use super::yaml::{Node, Value};
-use super::{ImportError, Location};
+use super::{ImportError, Location, files, rendering};
+use crate::rules;
 
 /// Maximum number of pods in a node pool or a stateful set.
 const MAX_REPLICAS: u32 = 100;
@@ -84,6 +87,23 @@ fn is_generated(resource: &Rc<Node>, resources: &[Rc<Node>]) -> bool {
         resources.iter().any(|it| is_owner(it) && (strimzi::is_read(it) || workload::pod_spec(it).is_some()))
     };
     list(resource, "metadata.ownerReferences").iter().any(is_given)
+}
+
+/// Returns the facts of a cluster that one of its resources decides.
+pub fn facts_of(resource: &Rc<Node>) -> Vec<ClusterFact> {
+    let text = |path: &str| crate::recognise::text(resource, path);
+    match text("kind") {
+        "KafkaTopic" => {
+            let name = Some(text("spec.topicName")).filter(|name| !name.is_empty());
+            vec![ClusterFact::Topic(name.unwrap_or(text("metadata.name")).to_owned())]
+        }
+        "KafkaNodePool" => [rules::NODES, rules::STORAGE].concat(),
+        "Kafka" | "StatefulSet" | "Deployment" => rules::SERVERS.to_vec(),
+        "Job" | "CronJob" => rules::TOPICS.to_vec(),
+        "Service" => rules::LISTENERS.to_vec(),
+        "KafkaUser" | "NetworkPolicy" | "Namespace" => Vec::new(),
+        _ => rules::EVERYTHING.to_vec(),
+    }
 }
 
 /// Returns the API group of a resource, which is empty for the core group.
@@ -219,6 +239,8 @@ fn pod(name: String, id: u32, roles: &str, location: Location) -> Server {
 
 /// Returns the error for a Helm template.
 pub fn unrendered(location: Location) -> ImportError {
-    let help = "render it first: helm template NAME CHART > rendered.yaml";
+    let mut folders = std::iter::successors(Some(&*location.file), |path| Some(path.rsplit_once('/')?.0));
+    let chart = folders.find(|folder| files::name(folder) == "templates").map_or("CHART", files::parent);
+    let help = rendering::help_for_chart(chart);
     ImportError::new(location, "found {{ … }}, so this is a template that was not rendered", help)
 }

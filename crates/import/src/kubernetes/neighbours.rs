@@ -6,9 +6,11 @@ use super::harmless::{
     ACCESS_REASON, CAPACITY_REASON, LABEL_REASON, MONITORING_REASON, PERMISSION_REASON, RESOURCE,
     RESTART_REASON, SCHEDULING_REASON, accept, report,
 };
-use super::{at, group, kind, peek, scalars, shares_namespace, title};
+use super::{at, facts_of, group, kind, peek, scalars, shares_namespace, title};
 use crate::model::SECURITY_REASON;
-use crate::remark::{RemarkKind, Remarks};
+use crate::remark::Remarks;
+use crate::rendering;
+use crate::rules::{self, Rule};
 use crate::unread::Harmless;
 use crate::yaml::{Node, Value};
 
@@ -127,7 +129,7 @@ pub fn remark_on(others: &[Rc<Node>], parts: &[Rc<Node>], remarks: &mut Remarks)
         let is_twin = |other: &&Rc<Node>| title(other) == title(part) && shares_namespace(other, part);
         if let Some(twin) = parts[..index].iter().chain(&unused).find(is_twin) {
             let reason = format!("also defined at {}, and the definitions were not merged", twin.location());
-            remarks.difference(&part.location(), title(part), reason);
+            remarks.difference(rules::AMBIGUOUS.with(&facts_of(part)), &part.location(), title(part), reason);
         }
     }
     for map in &config_maps {
@@ -140,12 +142,15 @@ pub fn remark_on(others: &[Rc<Node>], parts: &[Rc<Node>], remarks: &mut Remarks)
     }
 }
 
-fn judge(resource: &Rc<Node>, parts: &[Rc<Node>]) -> (RemarkKind, &'static str) {
+fn judge(resource: &Rc<Node>, parts: &[Rc<Node>]) -> (Option<Rule>, &'static str) {
     let names: Vec<&str> = parts.iter().map(|part| peek(part, "metadata.name")).collect();
     if let Some(target) = at(resource, "spec.scaleTargetRef") {
         return match names.contains(&peek(target, "name")) {
-            true => (RemarkKind::Difference, "changes the number of servers, which the scenario keeps fixed"),
-            false => (RemarkKind::Harmless, "scales no server of the cluster"),
+            true => (
+                Some(rules::NOT_SIMULATED.with(rules::BROKERS)),
+                "changes the number of servers, which the scenario keeps fixed",
+            ),
+            false => (None, "scales no server of the cluster"),
         };
     }
 
@@ -153,24 +158,30 @@ fn judge(resource: &Rc<Node>, parts: &[Rc<Node>]) -> (RemarkKind, &'static str) 
     let qualified = format!("{group}/{}", kind(resource));
     let row = HARMLESS_KINDS.iter().find(|(kinds, _)| kinds.contains(&group) || kinds.contains(&&*qualified));
     if let Some((_, reason)) = row {
-        return (RemarkKind::Harmless, reason);
+        return (None, reason);
     }
 
     // Argo's workflows share the group of its applications, but run commands.
     if DEPLOYERS.iter().any(|end| group.ends_with(end)) && !kind(resource).contains("Workflow") {
         return match has_patch(resource, &names) {
             true => (
-                RemarkKind::Difference,
+                Some(
+                    rules::UNRENDERED
+                        .with(rules::EVERYTHING)
+                        .rendered_by(Some(&rendering::of_deployer(resource))),
+                ),
                 "its changes to the cluster were not applied; import the rendered resources",
             ),
-            false => (RemarkKind::Harmless, "deploys resources, and names no change to those of the cluster"),
+            false => (None, "deploys resources, and names no change to those of the cluster"),
         };
     }
 
     let mentions_cluster = |text: &&str| text.to_ascii_lowercase().contains("kafka") || names.contains(text);
     match kind(resource).contains("Topic") || scalars(resource).iter().any(mentions_cluster) {
-        true => (RemarkKind::Difference, "this kind of resource is not read, so its effect was not checked"),
-        false => (RemarkKind::Harmless, "refers neither to Kafka nor to a resource of the cluster"),
+        true => {
+            (Some(rules::UNREAD_RESOURCE), "this kind of resource is not read, so its effect was not checked")
+        }
+        false => (None, "refers neither to Kafka nor to a resource of the cluster"),
     }
 }
 

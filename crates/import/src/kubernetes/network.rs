@@ -108,6 +108,7 @@ impl Pod {
 }
 
 struct KubeService {
+    namespace: String,
     name: String,
     is_headless: bool,
     selector: Vec<(String, String)>,
@@ -130,10 +131,16 @@ impl KubeService {
         };
         KubeService {
             name: key(resource, "metadata.name").value,
+            namespace: key(resource, "metadata.namespace").value,
             is_headless: key(resource, "spec.clusterIP").value == "None",
             selector: pairs(resource, "spec.selector"),
             ports: list(resource, "spec.ports").iter().map(port).collect(),
         }
+    }
+
+    /// A resource without a namespace can be applied to any.
+    fn is_beside(&self, pod: &Pod) -> bool {
+        self.namespace == pod.namespace || self.namespace.is_empty() || pod.namespace.is_empty()
     }
 
     fn selects(&self, pod: &Pod) -> bool {
@@ -169,9 +176,13 @@ impl PodNetwork {
         let has_name = |pod: &&Pod| pod.hostname == *hostname && pod.subdomain == *subdomain;
         let pod = self.pods.iter().filter(has_name).find(|pod| pod.is_in_domain(domain))?;
         let arrival = Arrival::at(&pod.host, port);
-        Some(match self.service(subdomain) {
+        let named = self.services.iter().filter(|service| service.name == *subdomain);
+        Some(match named.max_by_key(|service| service.is_beside(pod)) {
             // A pod has its full name in its own /etc/hosts.
             _ if pod.host == from.host => Route::Arrives(arrival),
+            Some(service) if !service.is_beside(pod) => Route::Undecided(format!(
+                "the Service {subdomain} is in another namespace than the pod {hostname}"
+            )),
             Some(service) if service.selects(pod) => Route::Arrives(arrival),
             Some(_) => Route::Nowhere(format!("the Service {subdomain} does not select the pod {hostname}")),
             None => Route::Arrives(arrival.assuming(SERVICE_ASSUMPTION)),

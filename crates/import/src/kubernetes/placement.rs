@@ -9,6 +9,7 @@ use super::{at, list, peek};
 use crate::Location;
 use crate::model::{Inventory, Server, Setting, UNNAMED_ZONES};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 /// The labels that Kubernetes gives a node for its zone.
@@ -69,7 +70,7 @@ impl MachineRule {
 
         let subject = format!("the rule for {}", self.label);
         match may_crowd {
-            true => remarks.difference(&self.location, subject, CROWDING_REASON),
+            true => remarks.difference(rules::ASSUMED_PLACEMENT, &self.location, subject, CROWDING_REASON),
             false => remarks.harmless(&self.location, subject, SCHEDULING_REASON),
         }
     }
@@ -133,7 +134,7 @@ pub fn pinned_zones(
     let unused = terms.iter().flatten().filter(|rule| !is_pinned || !rule.names_zones(labels));
     unused.chain(&preferred).for_each(|rule| rule.remark(pods, &mut inventory.remarks));
     for path in ["affinity.podAffinity", "podAffinityPreset"] {
-        doubt(pod, path, CROWDING_REASON, &mut inventory.remarks);
+        doubt(rules::ASSUMED_PLACEMENT, pod, path, CROWDING_REASON, &mut inventory.remarks);
     }
 
     let mut zones = Vec::new();
@@ -146,7 +147,7 @@ pub fn pinned_zones(
     }
     if zones.len() > 1 && spread_constraint(Some(pod), labels).is_none() {
         let reason = "no constraint spreads the pods over its zones, but they are taken to be spread evenly";
-        inventory.remarks.difference(&pod.location(), "the node affinity", reason);
+        inventory.remarks.difference(rules::ASSUMED_ZONES, &pod.location(), "the node affinity", reason);
     }
     zones
 }
@@ -154,7 +155,7 @@ pub fn pinned_zones(
 /// Returns the zones of pods whose racks come from the cluster, and records the assumption.
 pub fn assumed_zones(location: &Location, subject: &str, inventory: &mut Inventory) -> Vec<String> {
     let reason = "the files do not name the zones, so the nodes are spread evenly over three";
-    inventory.remarks.difference(location, subject, reason);
+    inventory.remarks.difference(rules::ASSUMED_ZONES, location, subject, reason);
     UNNAMED_ZONES.map(str::to_owned).into()
 }
 

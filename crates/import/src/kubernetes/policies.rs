@@ -9,6 +9,7 @@ use super::{at, group, kind, list, peek, shares_namespace, title};
 use crate::listeners::ListenerEntry;
 use crate::model::Server;
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 /// Pods that run servers.
@@ -51,7 +52,7 @@ pub fn check(resources: &[Rc<Node>], pods: &ServerPods, direction: &Direction, r
     }
     for policy in policies {
         let reason = "no rule was found that lets the servers connect to each other, but they are taken to";
-        remarks.difference(&policy.location(), title(policy), reason);
+        remarks.difference(rules::UNCHECKED_LISTENER, &policy.location(), title(policy), reason);
     }
 }
 

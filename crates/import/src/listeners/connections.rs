@@ -13,6 +13,7 @@ use super::resolved::{
 use super::{Arrival, MACHINE, Network, Peer, RUN_TIME_HOST, Route, is_loopback};
 use crate::model::Server;
 use crate::remark::{RemarkKind, Remarks};
+use crate::rules;
 
 /// The settings from which an advertised address can come, in order of precedence.
 const ADVERTISING: &[&str] = &[ADVERTISED, "advertised.host.name", "advertised.port", LISTENERS];
@@ -435,10 +436,15 @@ impl AddressChecker<'_> {
                 self.reported.contains(&address.to_string()) || !self.reported.insert(settings[0].to_owned())
             }
         };
+        let rule = match kind {
+            RemarkKind::Harmless => None,
+            RemarkKind::Difference => Some(rules::UNCHECKED_LISTENER),
+            RemarkKind::Defect => Some(rules::BROKEN_LISTENER.about(address)),
+        };
         match settings.iter().find_map(|name| owner.server.setting(name)) {
             _ if is_known => {}
-            Some(setting) => self.remarks.add(kind, &setting.location, setting.written.clone(), text),
-            None => self.remarks.add(kind, &owner.server.location, owner.name().to_owned(), text),
+            Some(setting) => self.remarks.add(rule, &setting.location, setting.written.clone(), text),
+            None => self.remarks.add(rule, &owner.server.location, owner.name().to_owned(), text),
         }
     }
 }

@@ -9,7 +9,8 @@ use super::resolved::{
 use super::stricter::{self, STABLE_KRAFT};
 use super::{CHECKED_SETTINGS, Peer};
 use crate::model::{Server, Setting};
-use crate::remark::{RemarkKind, Remarks};
+use crate::remark::Remarks;
+use crate::rules;
 
 /// Every release refuses a conflict with this setting. The other limits of numbers have changed over time.
 const FETCH_WAIT: &str = "replica.fetch.wait.max.ms";
@@ -27,7 +28,12 @@ pub(super) fn peer<'a>(server: &'a Server, is_alone: bool, remarks: &mut Remarks
     let mut resolved = match Resolved::new(server, server.listener_rules.as_ref()?) {
         Ok(resolved) => resolved,
         Err(setting) => {
-            remarks.difference(&setting.location, &setting.written, UNRESOLVED_REASON);
+            remarks.difference(
+                rules::UNCHECKED_LISTENER,
+                &setting.location,
+                &setting.written,
+                UNRESOLVED_REASON,
+            );
             return None;
         }
     };
@@ -42,8 +48,8 @@ pub(super) fn peer<'a>(server: &'a Server, is_alone: bool, remarks: &mut Remarks
             // An image's own listeners work, and a doubtful server has a caveat already.
             let is_written = server.setting(ADVERTISED).is_some_and(|setting| !setting.is_from_image());
             let may_matter = is_written && !is_alone && !resolved.rules.is_doubtful;
-            let kind = if may_matter { RemarkKind::Difference } else { RemarkKind::Harmless };
-            remarks.add(kind, &server.location, server.names[0].clone(), OPEN_REASON.to_owned());
+            let rule = may_matter.then_some(rules::UNCHECKED_LISTENER);
+            remarks.add(rule, &server.location, server.names[0].clone(), OPEN_REASON.to_owned());
             None
         }
         Err(error) => {
@@ -78,15 +84,15 @@ fn report(server: &Server, resolved: &Resolved, error: &ConfigError, remarks: &m
         names.extend([LISTENERS, ADVERTISED]);
     }
 
-    let (kind, reason) = match resolved.rules.is_doubtful || has_ipv6 {
+    let (rule, reason) = match resolved.rules.is_doubtful || has_ipv6 {
         true => {
-            (RemarkKind::Difference, format!("Kafka may not start with the settings that were read: {text}"))
+            (rules::MAY_NOT_START, format!("Kafka may not start with the settings that were read: {text}"))
         }
-        false => (RemarkKind::Defect, format!("{REFUSED}: {text}")),
+        false => (rules::BROKEN_LISTENER, format!("{REFUSED}: {text}")),
     };
     match names.iter().find_map(|name| server.setting(name)) {
-        Some(setting) => remarks.add(kind, &setting.location, setting.written.clone(), reason),
-        None => remarks.add(kind, &server.location, server.names[0].clone(), reason),
+        Some(setting) => remarks.add(Some(rule), &setting.location, setting.written.clone(), reason),
+        None => remarks.add(Some(rule), &server.location, server.names[0].clone(), reason),
     }
 }
 
@@ -114,7 +120,12 @@ pub(super) fn remove_refused_numbers(server: &mut Server, remarks: &mut Remarks)
             && is_as_written
             && (is_newest || names.contains(&FETCH_WAIT))
         {
-            remarks.defect(&setting.location, &setting.written, format!("{REFUSED}: {error}"));
+            remarks.defect(
+                rules::INVALID_SETTING.with_setting(&setting.name),
+                &setting.location,
+                &setting.written,
+                format!("{REFUSED}: {error}"),
+            );
             server.settings.retain(|setting| setting.name != *name);
         }
     }

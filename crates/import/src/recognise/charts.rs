@@ -6,7 +6,7 @@ use super::signs::Sign;
 use super::{at, items, text, texts, unsupported};
 use crate::image::{Image, Vendor};
 use crate::yaml::{self, Node, Origin, Value};
-use crate::{ImportError, Location, Source, files};
+use crate::{ImportError, Location, Source, files, rendering};
 
 /// Keys that hardly any other chart has.
 const OWN_KEYS: [&str; 13] = [
@@ -46,6 +46,8 @@ static NAMED_FOR_KAFKA: Sign =
 pub struct ChartFile {
     /// True for a copy of Bitnami's chart itself.
     pub is_kafka: bool,
+    /// Its own major version.
+    pub version: Option<u32>,
     pub dependencies: Vec<Dependency>,
 }
 
@@ -70,7 +72,11 @@ impl ChartFile {
         let is_kafka = text(root, "name") == "kafka"
             && dependencies.is_empty()
             && ["home", "sources", "maintainers"].into_iter().any(is_of_bitnami);
-        is_chart.then_some(ChartFile { is_kafka, dependencies })
+        is_chart.then_some(ChartFile {
+            is_kafka,
+            version: major_version(text(root, "version")),
+            dependencies,
+        })
     }
 }
 
@@ -87,9 +93,13 @@ impl Dependency {
     }
 
     /// Returns the refusal of a chart that is not Bitnami's.
-    pub fn refusal(&self) -> Option<ImportError> {
-        let refusal =
-            other_chart(self.node.location(), text(&self.node, "name"), text(&self.node, "repository"));
+    pub fn refusal(&self, render: &str) -> Option<ImportError> {
+        let refusal = other_chart(
+            self.node.location(),
+            text(&self.node, "name"),
+            text(&self.node, "repository"),
+            render,
+        );
         refusal.filter(|_| !self.is_local())
     }
 
@@ -140,6 +150,8 @@ pub fn evident_values(root: &Rc<Node>) -> Option<&Rc<Node>> {
 /// An installation of the chart by Argo CD, Flux, K3s or Kustomize.
 pub struct Installation {
     pub name: String,
+    /// The command that renders it.
+    pub render: String,
     pub version: Option<u32>,
     /// The files of values that it names, which come before `values`.
     pub files: Vec<Rc<Node>>,
@@ -205,18 +217,20 @@ pub fn installations(resource: &Rc<Node>) -> Vec<Result<Installation, ImportErro
         _ => (KUSTOMIZE, items(resource, "helmCharts")),
     };
     let of_kafka = nodes.iter().filter(|node| runs_kafka(files::name(text(node, installer.chart))));
-    of_kafka.map(|node| installer.read(node, text(resource, "metadata.name"))).collect()
+    of_kafka.map(|node| installer.read(node, resource)).collect()
 }
 
 impl Installer {
-    fn read(&self, node: &Rc<Node>, name: &str) -> Result<Installation, ImportError> {
+    fn read(&self, node: &Rc<Node>, resource: &Rc<Node>) -> Result<Installation, ImportError> {
+        let render = rendering::of_deployer(resource);
         let chart = text(node, self.chart);
         let repository = [text(node, self.repository), files::parent(chart)].concat();
-        other_chart(node.location(), files::name(chart), &repository).map_or(Ok(()), Err)?;
+        other_chart(node.location(), files::name(chart), &repository, &render).map_or(Ok(()), Err)?;
 
         let inline = self.values.iter().find_map(|key| at(node, key));
         Ok(Installation {
-            name: [name, text(node, "releaseName")].concat(),
+            render,
+            name: [text(resource, "metadata.name"), text(node, "releaseName")].concat(),
             version: major_version(text(node, self.version)),
             files: self.files.iter().flat_map(|key| items(node, key)).collect(),
             values: or_defaults(inline.map_or(Ok(Vec::new()), embedded)?, node),
@@ -243,7 +257,7 @@ fn or_defaults(mut values: Vec<Rc<Node>>, place: &Node) -> Vec<Rc<Node>> {
 }
 
 /// Returns 31 for `31.5.0` or `~31.x`, and nothing for a range that spans major versions.
-fn major_version(range: &str) -> Option<u32> {
+pub fn major_version(range: &str) -> Option<u32> {
     range
         .trim_start_matches(['^', '~', 'v'])
         .split('.')
@@ -257,7 +271,7 @@ fn runs_kafka(chart: &str) -> bool {
     matches!(chart, "kafka" | "cp-kafka" | "cp-helm-charts" | "redpanda")
 }
 
-fn other_chart(location: Location, chart: &str, repository: &str) -> Option<ImportError> {
+fn other_chart(location: Location, chart: &str, repository: &str, render: &str) -> Option<ImportError> {
     match chart {
         "kafka" if repository.contains("bitnami") => None,
         "redpanda" => Some(unsupported::product(location, "Redpanda")),
@@ -265,7 +279,7 @@ fn other_chart(location: Location, chart: &str, repository: &str) -> Option<Impo
         _ => Some(ImportError::new(
             location,
             format!("found the Helm chart {chart} from a repository other than Bitnami's"),
-            "render it, and pass the result: helm template NAME CHART -f VALUES > rendered.yaml",
+            format!("render it: {}", rendering::audit(render, &[])),
         )),
     }
 }

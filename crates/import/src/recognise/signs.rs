@@ -30,7 +30,7 @@ pub static PARTITIONS: Sign = Sign::new(r#"(?i)^[^#\n]*partition(s|.?count)"? *[
 pub static REPLICAS: Sign = Sign::new(r#"(?i)^[^#\n]*(replicas|replication(.?factor)?)"? *[:=]"#);
 /// A command, a helm_release or a helmfile that installs Bitnami's chart.
 pub static INSTALL: Sign = Sign::new(
-    r#"^[^#\n]*helm (install|upgrade)(.|\\\r?\n)*bitnami(charts)?/kafka\b|^ *chart *(= *"(\S*/)?kafka"|: \S*bitnami(charts)?/kafka\b)"#,
+    r#"^[^#\n]*helm (.* )?(install|upgrade)(.|\\\r?\n)*bitnami(charts)?/kafka\b|^ *chart *(= *"(\S*/)?kafka"|: \S*bitnami(charts)?/kafka\b)"#,
 );
 /// A value for a chart that is given outside its files of values, and that may change the cluster.
 pub static SET_VALUE: Sign = Sign::new(

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use super::signs::Sign;
 use super::{Syntax, text};
 use crate::yaml::Node;
-use crate::{ImportError, Location, Source, files, kubernetes};
+use crate::{ImportError, Location, Source, files, kubernetes, rendering};
 
 const READ_RUNNING: &str = "read the running cluster with `highwater import --bootstrap-server HOST:PORT --out \
                             cluster.json`, and audit that file";
@@ -51,8 +51,8 @@ pub fn product(location: Location, name: &str) -> ImportError {
 }
 
 /// Returns the refusal of a command or a resource that installs a chart with values that are in no file.
-pub fn installation(location: Location) -> ImportError {
-    let help = "save them with `helm get values RELEASE --all -o yaml > values.yaml`, and pass that file";
+pub fn installation(location: Location, render: &str) -> ImportError {
+    let help = format!("render it: {}", rendering::audit(render, &[]));
     ImportError::new(
         location,
         "found an installation of a Helm chart for Kafka, but no file with its values",

@@ -8,6 +8,7 @@ use bash::syntax::{Part, Piece, Word};
 use super::state::{Binding, Export, FIRST, ShellOption, State};
 use super::text::{Cause, Text};
 use super::{ITEMS_PER_STEP, Interpreter};
+use crate::rules;
 
 pub const DECLARATIONS: &str = "declare export local readonly typeset";
 
@@ -234,6 +235,7 @@ impl Interpreter<'_> {
 
     pub(super) fn report_unknown_names(&mut self, command: &str) {
         self.difference(
+            rules::UNREAD_SCRIPT,
             command,
             "the names of its variables are known only at run time; add their settings to \"config\"",
         );

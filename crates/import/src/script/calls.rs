@@ -14,6 +14,7 @@ use super::streams::STDIN;
 use super::text::{Atom, Cause, Text};
 use super::{Context, Interpreter, is_among, may_have_bearing};
 use crate::location::Passage;
+use crate::rules;
 
 impl Interpreter<'_> {
     pub(super) fn simple(
@@ -75,6 +76,7 @@ impl Interpreter<'_> {
             Some(Some(function)) => function.clone(),
             Some(None) => {
                 self.difference(
+                    rules::UNREAD_SCRIPT,
                     &name,
                     "a condition decides how this function is defined, so it was not followed",
                 );

@@ -119,6 +119,15 @@ impl WrittenFile {
         self.is_edited || self.lines().any(|(_, line)| !line.is_known() && line.assignment().is_none())
     }
 
+    /// Returns the file as it is if the edits that were not followed have changed no setting that matters.
+    pub fn without_unknown_edits(&self) -> WrittenFile {
+        let known = |part: &Portion| {
+            let lines = part.1.lines().filter(|line| line.is_known() || line.assignment().is_some());
+            Rc::new((part.0.clone(), Text(lines.flat_map(|line| line.0).collect())))
+        };
+        WrittenFile { is_edited: false, parts: self.parts.iter().map(known).collect(), ..self.clone() }
+    }
+
     /// Returns true if the file names every setting that `other` has.
     pub fn covers(&self, other: &WrittenFile) -> bool {
         let values = self.last_values();

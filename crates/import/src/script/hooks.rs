@@ -6,6 +6,7 @@ use super::{NOT_FOLLOWED, ReadMounted};
 use crate::files;
 use crate::recognise::topics::changes_topics;
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 /// Adds a difference if a hook or a probe looks like a change of topics, or if a hook's script cannot be read.
@@ -16,7 +17,7 @@ pub fn check_hook(words: &[Rc<Node>], name: &str, read_mounted: ReadMounted<'_>,
     // Few probes do more than look, and a difference for each would hide the others.
     let has_unread_script = !name.ends_with("Probe") && paths(&command).any(|path| is_unread(&path));
     if has_unread_script || may_change_topics(&command, read_mounted) {
-        remarks.difference(&words[0].location(), name, NOT_FOLLOWED);
+        remarks.difference(rules::UNREAD_TOPICS, &words[0].location(), name, NOT_FOLLOWED);
     }
 }
 

@@ -3,6 +3,7 @@
 use super::state::State;
 use super::text::Text;
 use super::{Interpreter, is_among};
+use crate::rules;
 
 impl Interpreter<'_> {
     /// Records a command that runs the server. A daemon returns at once.
@@ -38,6 +39,7 @@ impl Interpreter<'_> {
     pub(super) fn check_reached(&mut self, state: &State) {
         if state.is_blocked {
             self.difference(
+                rules::UNREAD_SCRIPT,
                 "a script",
                 "one of its commands never ends, but those after it are taken to run",
             );

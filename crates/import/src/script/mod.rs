@@ -40,6 +40,7 @@ use super::files;
 use super::location::{Location, Passage};
 use super::model::{Inventory, Setting};
 use super::remark::Remarks;
+use crate::rules::{self, Rule};
 pub use content::WrittenFile;
 pub use hooks::{check_hook, may_change_topics};
 use start::Start;
@@ -95,6 +96,8 @@ pub struct Script {
     pub files: BTreeMap<String, WrittenFile>,
     /// The variables of an image that it changes, with the values that the server gets. An unset one is empty.
     pub assignments: Vec<Setting>,
+    /// The index of the first remark that it has added.
+    pub first_remark: usize,
     /// The variables that it refers to.
     pub used_variables: BTreeSet<String>,
 }
@@ -111,7 +114,7 @@ pub fn check_removal(pattern: &str, location: &Location, log_dirs: &[String], re
     };
     if log_dirs.iter().any(covers) {
         let reason = "may delete the server's logs at each restart, which the scenario does not do";
-        remarks.difference(location, "rm", reason);
+        remarks.difference(rules::ASSUMED_STORAGE, location, "rm", reason);
     }
 }
 
@@ -133,12 +136,13 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
         Vec::from_iter(entry_point.iter().copied().chain(words.iter().map(String::as_str)).map(Text::from));
 
     let earlier_caveats = inventory.remarks.caveats;
+    let first_remark = inventory.remarks.list.len();
     let mut interpreter = Interpreter {
         host,
         read_mounted,
         created_topics: BTreeMap::new(),
         inventory,
-        result: Script::default(),
+        result: Script { first_remark, ..Script::default() },
         context: Context {
             source: Rc::new(ScriptSource { passage, ..ScriptSource::default() }),
             ..Context::default()
@@ -164,15 +168,24 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
     interpreter.finish(&shell, end);
 
     for (location, subject, reason) in interpreter.doubts.iter().filter(|_| interpreter.has_bearing) {
-        interpreter.inventory.remarks.difference(location, subject, reason);
+        interpreter.inventory.remarks.difference(rules::UNREAD_SCRIPT, location, subject, reason);
     }
     if interpreter.budget == 0 {
         let reason = "too long or too deeply nested to be read to its end";
         interpreter.inventory.remarks.difference(
+            rules::UNREAD_SCRIPT,
             &interpreter.context.source.passage.start,
             "a script",
             reason,
         );
+    }
+    if interpreter.has_unread_variables || !interpreter.doubts.is_empty() {
+        // The values with which it has created its topics may be wrong.
+        let Inventory { remarks, topics, .. } = &mut *interpreter.inventory;
+        let own = &topics[interpreter.first_topic..];
+        remarks.amend(first_remark, |rule| {
+            if rule.name == rules::UNREAD_SCRIPT.name { rule.with_topics(own) } else { rule }
+        });
     }
     interpreter.result.starts_nothing =
         !may_start && interpreter.inventory.remarks.caveats == earlier_caveats;
@@ -262,11 +275,11 @@ impl Interpreter<'_> {
         if is_written { passage.skip_to(word).start } else { passage.start.clone() }
     }
 
-    fn difference(&mut self, subject: &str, reason: &str) {
+    fn difference(&mut self, rule: Rule, subject: &str, reason: &str) {
         // Everything is unknown once the budget is spent, and `run` reports that.
         if self.budget > 0 {
             let location = self.place_of(subject);
-            self.inventory.remarks.difference(&location, subject, reason);
+            self.inventory.remarks.difference(rule, &location, subject, reason);
         }
     }
 

@@ -8,6 +8,7 @@ use super::streams::STDIN;
 use super::text::{Cause, Text, cause_of};
 use super::{Interpreter, NOT_FOLLOWED, is_among};
 use crate::recognise::topics::{self, changes_topics, tool_that_changes_topics};
+use crate::rules;
 
 const SHELLS: &str = "ash bash dash sh";
 /// Prefixes of Kafka's own scripts, and of those that wait for it.
@@ -60,7 +61,11 @@ impl Interpreter<'_> {
         let Some((first, arguments)) = words.split_first() else { return state };
         let name = program_name(first);
         if !first.file_name().is_known() {
-            self.difference("a command", "its name is known only at run time, so it was not followed");
+            self.difference(
+                rules::UNREAD_SCRIPT,
+                "a command",
+                "its name is known only at run time, so it was not followed",
+            );
         }
         if is_among(&name, SHELLS) {
             return self.shell(arguments, state);
@@ -171,7 +176,7 @@ impl Interpreter<'_> {
 
         let is_named = |word: &Text| word.file_name().prefix().starts_with(char::is_alphabetic);
         if is_among(name, WRAPPERS) && !arguments.iter().any(is_named) {
-            self.difference(name, NOT_FOLLOWED);
+            self.difference(rules::UNREAD_TOPICS, name, NOT_FOLLOWED);
         }
         if !is_image_script && !is_tool(name) && !is_among(name, FILTERS) {
             self.note_start(if is_exec { Certainty::Exec } else { Certainty::UnknownProgram }, &mut state);
@@ -216,7 +221,7 @@ impl Interpreter<'_> {
     /// Evaluates a command that a program such as `xargs` may run any number of times, with further arguments.
     fn unknown_wrapper(&mut self, name: &str, words: &[Text], state: State) -> State {
         if changes_topics(&Text::join(words, " ").to_string()) {
-            self.difference(name, NOT_FOLLOWED);
+            self.difference(rules::UNREAD_TOPICS, name, NOT_FOLLOWED);
             return self.opaque(name, words, state);
         }
         let words = [words, &[Text::unknown(Cause::Other).into_words()]].concat();
@@ -277,6 +282,7 @@ impl Interpreter<'_> {
         if !is_of_image && !is_known && !self.is_image_script(path) {
             self.result.has_unread_script = true;
             self.difference(
+                rules::UNREAD_SCRIPT,
                 path.to_string().split_whitespace().next().unwrap_or("a script"),
                 "this script was not read; add the topics that it creates to \"topics\"",
             );
@@ -291,7 +297,7 @@ impl Interpreter<'_> {
         if !name.is_empty()
             && let Some(tool) = tool_that_changes_topics(&text).or(topics::CALL.is_in(&text).then_some(name))
         {
-            self.difference(tool, NOT_FOLLOWED);
+            self.difference(rules::UNREAD_TOPICS, tool, NOT_FOLLOWED);
         }
         if is_tool(name) {
             return;
@@ -305,7 +311,7 @@ impl Interpreter<'_> {
                     || word.ends_with(".sh") && self.is_provided(&Text::from(*word), state)
             };
             if let Some(code) = command.split([' ', ';']).skip(1).find(is_code) {
-                self.difference(code, NOT_FOLLOWED);
+                self.difference(rules::UNREAD_TOPICS, code, NOT_FOLLOWED);
             }
         }
         let only_reads =

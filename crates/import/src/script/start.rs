@@ -11,6 +11,7 @@ use super::text::{Cause, Text};
 use super::tools::Arguments;
 use super::{Interpreter, is_among, setting};
 use crate::recognise::topics::changes_topics;
+use crate::rules;
 
 /// Maximum number of assignments that become settings. Kafka has fewer.
 const MAX_ASSIGNMENTS: usize = 500;
@@ -80,6 +81,7 @@ impl Interpreter<'_> {
         if arguments.has_unknown_options || arguments.all("override").any(|text| text.assignment().is_none())
         {
             self.difference(
+                rules::UNREAD_SCRIPT.with(rules::SETTINGS),
                 TOOL,
                 "some of its arguments are known only at run time; add their settings to \"config\"",
             );
@@ -92,7 +94,11 @@ impl Interpreter<'_> {
         if self.result.starts_server
             && (self.result.overrides != overrides || self.result.config_file != config_file)
         {
-            self.difference(TOOL, "the script starts it in several ways, and the last one was taken");
+            self.difference(
+                rules::UNREAD_SCRIPT.with(rules::SETTINGS),
+                TOOL,
+                "the script starts it in several ways, and the last one was taken",
+            );
         }
         self.result.overrides = overrides;
         self.result.config_file = config_file;
@@ -165,7 +171,7 @@ impl Interpreter<'_> {
     pub(super) fn finish(&mut self, given: &Shell, end: State) {
         if self.abandons_server {
             let reason = "it starts the server in the background and seems to end, which stops the container; end it with `wait`";
-            self.difference("a script", reason);
+            self.difference(rules::MAY_NOT_START.about("wait"), "a script", reason);
         }
 
         let (variables, files) = match self.start.take() {
@@ -183,7 +189,7 @@ impl Interpreter<'_> {
                 let reason = format!(
                     "it sets more than {MAX_ASSIGNMENTS} variables of the server, and the rest were left out"
                 );
-                return self.difference("a script", &reason);
+                return self.difference(rules::UNREAD_SCRIPT, "a script", &reason);
             }
             let source = self.assigned_in.get(name).unwrap_or(&self.context.source);
             let value = variables.get(name).cloned().unwrap_or_default();

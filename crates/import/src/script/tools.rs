@@ -8,6 +8,7 @@ use super::{Interpreter, NOT_FOLLOWED, is_among, setting};
 use crate::Location;
 use crate::location::Passage;
 use crate::model::{Inventory, Setting, Topic};
+use crate::rules;
 
 /// The tools that bear on topics or on a server's settings.
 pub const TOOLS: &str = "kafka-topics kafka-configs kafka-reassign-partitions kafka-server-start";
@@ -37,7 +38,12 @@ impl Interpreter<'_> {
             "kafka-topics" if arguments.has("create") && arguments.are_contradictory() => {
                 let location = self.place_of_create().start;
                 let reason = "the tool refuses a second action or a repeated option, so the topic was left out; check for a missing ; or &&";
-                self.inventory.remarks.difference(&location, "kafka-topics --create", reason);
+                self.inventory.remarks.difference(
+                    rules::UNREAD_TOPICS,
+                    &location,
+                    "kafka-topics --create",
+                    reason,
+                );
                 false
             }
             _ if has_any("list describe verify generate help version") => false,
@@ -63,7 +69,14 @@ impl Interpreter<'_> {
             _ => !words.is_empty(),
         };
         if is_lost {
-            self.difference(name, NOT_FOLLOWED);
+            let rule = match name {
+                "kafka-configs" => {
+                    rules::UNREAD_TOPICS.with_setting(rules::MIN_ISR).with_setting(rules::UNCLEAN)
+                }
+                _ if has_any("delete execute") => rules::UNREAD_TOPICS.with(rules::TOPICS),
+                _ => rules::UNREAD_TOPICS,
+            };
+            self.difference(rule, name, NOT_FOLLOWED);
         }
         Some(Status::Program(Cause::Readiness))
     }
@@ -99,7 +112,12 @@ impl Interpreter<'_> {
         let Some(name) = known("topic").filter(|name| !name.is_empty() && arguments.describe_a_topic())
         else {
             let reason = "the topic's name, replicas or settings are known only at run time; add it to \"topics\" by hand";
-            return self.inventory.remarks.difference(&command.start, "kafka-topics --create", reason);
+            return self.inventory.remarks.difference(
+                rules::UNREAD_TOPICS,
+                &command.start,
+                "kafka-topics --create",
+                reason,
+            );
         };
         for (option, _) in arguments
             .options
@@ -132,12 +150,17 @@ impl Interpreter<'_> {
         };
         if arguments.last("partitions").is_some_and(|count| !count.is_known()) {
             let reason = "the number of partitions is known only at run time, so the default is taken";
-            self.inventory.remarks.difference(&topic.location, name, reason);
+            self.inventory.remarks.difference(rules::ASSUMED_TOPIC, &topic.location, name, reason);
         }
         self.check_reached(state);
         if self.has_foreground_server && state.has_started {
             let reason = "taken to exist, but its command runs only after the server has stopped; start the server with &";
-            self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
+            self.inventory.remarks.difference(
+                rules::ASSUMED_TOPIC,
+                &topic.location,
+                topic.name.clone(),
+                reason,
+            );
         }
         self.add_topic(topic, state);
     }
@@ -157,7 +180,12 @@ impl Interpreter<'_> {
         if is_new && (contradicts || state.is_conditional) {
             let reason =
                 "a condition decides whether or how this topic is created, and the first way was taken";
-            self.inventory.remarks.difference(&topic.location, topic.name.clone(), reason);
+            self.inventory.remarks.difference(
+                rules::ASSUMED_TOPIC.of_topic(&topic.name),
+                &topic.location,
+                topic.name.clone(),
+                reason,
+            );
         }
         if !is_repeated {
             self.created_topics.entry(topic.name.clone()).or_default().push(self.inventory.topics.len());

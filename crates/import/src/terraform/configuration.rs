@@ -9,7 +9,7 @@ use super::outline::ClusterForm;
 use super::value::{Kind, Value};
 use crate::model::Setting;
 use crate::remark::Remarks;
-use crate::{ImportError, Location, properties};
+use crate::{ImportError, Location, properties, rules};
 
 const OF_RESOURCE: &str = "server_properties";
 const OF_AWS_MODULES: &str = "configuration_server_properties";
@@ -80,7 +80,12 @@ fn by_arn<'a>(
     // Each change of the settings makes a new revision, which a cluster with a fixed number does not get.
     if let Some(revision) = revision.filter(|revision| revision.text() != Ok(symbol)) {
         let reason = "not the configuration's latest_revision, so the cluster may have older settings";
-        remarks.difference(revision.location(), revision_path, reason);
+        remarks.difference(
+            rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+            revision.location(),
+            revision_path,
+            reason,
+        );
     }
 
     let arguments = Arguments::new(cluster.evaluator, (*resource).clone());

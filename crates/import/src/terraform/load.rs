@@ -6,7 +6,7 @@ use super::module::{File, Modules};
 use super::outline::{Purpose, outline, purpose};
 use super::tfvars::has_values;
 use crate::remark::Remarks;
-use crate::{Files, ImportError, Location, Source, files};
+use crate::{Files, ImportError, Location, Source, files, rules};
 
 /// Maximum number of local modules. Links between folders can make a chain of calls endless.
 const MAX_MODULES: usize = 500;
@@ -90,7 +90,12 @@ fn add_folder(modules: &mut Modules<'_>, folder: &str, remarks: &mut Remarks) ->
             Ok(file) => add(modules, file)?,
             // A mistake in the module of a database is no reason to refuse the cluster.
             Err(error) if outline(&source).clusters.is_empty() => {
-                remarks.difference(&error.location, "this file", format!("not read: {}", error.message));
+                remarks.difference(
+                    rules::UNREAD_FILE,
+                    &error.location,
+                    "this file",
+                    format!("not read: {}", error.message),
+                );
             }
             Err(error) => return Err(error),
         }
@@ -103,7 +108,7 @@ fn check_other_files(modules: &Modules<'_>, folder: &str, remarks: &mut Remarks)
     for path in modules.list(folder).into_iter().filter(|path| !modules.has_file(path)) {
         let location = Location::file(&path);
         if path.strip_suffix(".json").and_then(stem).is_some() {
-            remarks.difference(&location, "this file", "Terraform in JSON is not read");
+            remarks.difference(rules::UNREAD_FILE, &location, "this file", "Terraform in JSON is not read");
         }
         let Some(text) = stem(&path).and_then(|_| modules.read(&path).ok()) else { continue };
 
@@ -114,7 +119,12 @@ fn check_other_files(modules: &Modules<'_>, folder: &str, remarks: &mut Remarks)
         // A file with a cluster of its own was left out on purpose.
         let outline = outline(&source);
         if outline.has_topics && outline.clusters.is_empty() {
-            remarks.difference(&location, "this file", "not passed, so its topics are missing");
+            remarks.difference(
+                rules::UNREAD_TOPICS,
+                &location,
+                "this file",
+                "not passed, so its topics are missing",
+            );
         }
     }
     Ok(())

@@ -15,7 +15,7 @@ use super::value::{Kind, Value};
 use crate::model::{Inventory, Server, Setting, Spelling, UNNAMED_ZONES, Version};
 use crate::remark::Remarks;
 use crate::unread::Harmless;
-use crate::{ImportError, Location, MAX_SERVERS};
+use crate::{ImportError, Location, MAX_SERVERS, rules};
 
 /// The start of the error for a required argument that is absent or null.
 pub const ABSENT_ARGUMENT: &str = "this cluster has no";
@@ -121,7 +121,7 @@ impl<'e, 'a> Cluster<'e, 'a> {
                 Presence::Created => {}
                 Presence::Disabled(location) => {
                     let reason = "turned off with these values, but imported as if it existed";
-                    remarks.difference(location, &instance.address, reason);
+                    remarks.difference(rules::MAY_NOT_START, location, &instance.address, reason);
                 }
                 Presence::Unknown(reason) => {
                     let reason = format!("taken to exist, which depends on {reason}");
@@ -226,11 +226,13 @@ impl<'e, 'a> Cluster<'e, 'a> {
                 "each is a zone, and only their number counts",
             ),
             [] => inventory.remarks.defect(
+                rules::INVALID_SETTING.about(self.names.subnets).with(rules::BROKERS),
                 count.location(),
                 key,
                 "MSK needs two or three subnets, with equally many brokers in each",
             ),
             _ => inventory.remarks.difference(
+                rules::ASSUMED_ZONES,
                 &place,
                 self.names.subnets,
                 "their number cannot be resolved, and is taken as three",
@@ -256,7 +258,7 @@ impl<'e, 'a> Cluster<'e, 'a> {
             let Some(value) = self.arguments.peek(path) else { return false };
             value.text().map(|text| text.contains(word)).unwrap_or_else(|reason| {
                 let reason = format!("taken as not {word}, though it depends on {reason}");
-                remarks.difference(value.location(), path, reason);
+                remarks.difference(rules::UNKNOWN_VALUE.with_defaults(), value.location(), path, reason);
                 false
             })
         };
@@ -290,12 +292,22 @@ impl<'e, 'a> Cluster<'e, 'a> {
 
         if brokers == 2 && own.iter().all(|setting| setting.name != "offsets.topic.replication.factor") {
             let reason = "MSK does not document its default for two brokers, which is taken as 2";
-            remarks.difference(&location, "offsets.topic.replication.factor", reason);
+            remarks.difference(
+                rules::ASSUMED_DEFAULT.with_setting("offsets.topic.replication.factor"),
+                &location,
+                "offsets.topic.replication.factor",
+                reason,
+            );
             all.push(default(("offsets.topic.replication.factor", "2")));
         }
         if storage == MskStorage::Express {
             all.extend(FIXED_IN_EXPRESS.map(default));
-            remarks.difference(&location, "Express brokers", "they run as brokers with disks of their own");
+            remarks.difference(
+                rules::NOT_SIMULATED.about("express"),
+                &location,
+                "Express brokers",
+                "they run as brokers with disks of their own",
+            );
         }
         all
     }

@@ -14,7 +14,7 @@ use super::outline::{Purpose, address, literal, purpose};
 use super::related::{Relation, relation};
 use crate::remark::Remarks;
 use crate::unread::report_key;
-use crate::{ImportError, Location, files};
+use crate::{ImportError, Location, files, rules};
 
 /// Maximum nesting of module calls. A module can call itself.
 const MAX_CALL_DEPTH: usize = 16;
@@ -231,7 +231,7 @@ impl<'e, 'a> Survey<'e, 'a> {
                 "its script or manifest may create topics or change settings, and is not read"
             }
         };
-        remarks.difference(&location, address, reason);
+        remarks.difference(rules::UNREAD_TOPICS, &location, address, reason);
     }
 }
 

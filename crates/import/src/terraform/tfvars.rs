@@ -4,7 +4,7 @@ use super::evaluate::Evaluator;
 use super::module::{File, Modules};
 use super::msk::{ABSENT_ARGUMENT, Cluster};
 use crate::remark::Remarks;
-use crate::{ImportError, Source, files};
+use crate::{ImportError, Source, files, rules};
 
 /// The usual places of such files, from a root module.
 const FOLDERS: [&str; 12] = [
@@ -92,7 +92,12 @@ pub fn report_alternatives(evaluator: &Evaluator<'_>, remarks: &mut Remarks) {
             let words = file.text_of(&given.value).split_whitespace();
             if used.get(given.key.as_str()).is_some_and(|text| text.split_whitespace().ne(words)) {
                 let reason = "the scenario has another value; add this file to the command to use it";
-                remarks.difference(&file.at(given).start, given.key.as_str(), reason);
+                remarks.difference(
+                    rules::AMBIGUOUS.with(rules::EVERYTHING),
+                    &file.at(given).start,
+                    given.key.as_str(),
+                    reason,
+                );
             }
         }
     }

@@ -10,6 +10,7 @@ use super::value::{Reason, Value};
 use crate::Location;
 use crate::model::{Inventory, Topic};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::unread::report_key;
 
 /// The arguments for the name, the partitions, the replicas and the settings.
@@ -82,6 +83,7 @@ fn read_resource<'a>(
             return remarks.harmless(&location, subject, "the topics of other clusters are left out");
         }
         None => remarks.difference(
+            rules::ASSUMED_TOPIC.with(rules::TOPICS),
             &location,
             &subject,
             "taken as a topic of this cluster, though there are others",
@@ -137,5 +139,10 @@ fn topic(
 }
 
 fn leave_out(location: &Location, subject: &str, reason: &str, remarks: &mut Remarks) {
-    remarks.difference(location, subject, format!("left out, because it depends on {reason}"));
+    remarks.difference(
+        rules::UNREAD_TOPICS,
+        location,
+        subject,
+        format!("left out, because it depends on {reason}"),
+    );
 }

@@ -150,13 +150,16 @@ fn choices(
         .take(MAX_LISTED)
         .collect();
     for FoundCluster { name, description, advice } in &listed {
-        lines.extend(match advice {
-            Some(advice) => [comment(&format!("{name}: {description}")), comment(&format!("  {advice}"))],
-            None => [
-                comment(description),
-                format!("    highwater {command} {arguments} --cluster {}", quote_argument(name)),
-            ],
-        });
+        match advice {
+            Some(advice) => {
+                lines.push(comment(&format!("{name}: {description}")));
+                lines.extend(advice.lines().map(|line| comment(&format!("  {}", line.trim_start()))));
+            }
+            None => {
+                lines.push(comment(description));
+                lines.push(format!("    highwater {command} {arguments} --cluster {}", quote_argument(name)));
+            }
+        }
     }
     if found.len() > listed.len() {
         lines.push(format!(

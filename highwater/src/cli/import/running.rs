@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ::import::{Imported, PartitionState, RunningBroker, RunningCluster, RunningTopic};
+use ::import::{Imported, PartitionState, RunningBroker, RunningCluster, RunningPart, RunningTopic};
 use broker_core::metadata::feature;
 use client::admin::{AdminResult, ConfigEntry, ConfigResource, ResultMap};
 use client::config::AdminConfig;
@@ -77,21 +77,21 @@ impl Answers {
             AdminResult::Quorum(Ok(quorum)) => {
                 self.cluster.controllers = quorum.voters.iter().map(|voter| voter.id).collect()
             }
-            AdminResult::Quorum(Err(error)) => self.add_gap("the quorum".to_owned(), &error),
+            AdminResult::Quorum(Err(error)) => self.add_gap(RunningPart::Quorum, &error),
             AdminResult::Features(Ok(features)) => {
                 let level = |name: &str| features.finalized.get(name).map(|range| range.max);
                 let has_elr = level(feature::ELIGIBLE_LEADER_REPLICAS) > Some(0);
                 self.cluster.features = level(feature::METADATA_VERSION).map(|level| (level, has_elr));
             }
-            AdminResult::Groups(Err(error)) => self.add_gap("groups".to_owned(), &error),
+            AdminResult::Groups(Err(error)) => self.add_gap(RunningPart::Groups, &error),
             AdminResult::Groups(Ok(groups)) => {
                 let others = groups.into_iter().filter(|group| !is_consumer_group(&group.protocol));
-                self.cluster.gaps.extend(
-                    others.map(|group| (format!("group {}", group.id), "not a consumer group".to_owned())),
-                );
+                self.cluster.gaps.extend(others.map(|group| {
+                    (RunningPart::Group(group.id.to_string()), "not a consumer group".to_owned())
+                }));
             }
             AdminResult::TopicDescriptions(topics) => {
-                for (name, topic) in self.successes(topics, |name| format!("topic {name}")) {
+                for (name, topic) in self.successes(topics, |name| RunningPart::Topic(name.clone())) {
                     let partitions = topic.partitions.into_iter().map(|it| PartitionState {
                         has_leader: it.leader.is_some(),
                         replicas: it.replicas,
@@ -105,21 +105,24 @@ impl Answers {
                 }
             }
             AdminResult::Configs(configs) => {
-                for (resource, entries) in
-                    self.successes(configs, |resource| format!("the settings of {}", resource.name))
-                {
+                let part =
+                    |resource: &ConfigResource| match *resource == ConfigResource::topic(&resource.name) {
+                        true => RunningPart::TopicSettings(resource.name.clone()),
+                        false => RunningPart::BrokerSettings(resource.name.clone()),
+                    };
+                for (resource, entries) in self.successes(configs, part) {
                     let is_topic = resource == ConfigResource::topic(&resource.name);
                     self.configs.insert(resource, own_settings(entries, is_topic));
                 }
             }
             AdminResult::GroupDescriptions(groups) => {
-                for (name, group) in self.successes(groups, |name| format!("group {name}")) {
+                for (name, group) in self.successes(groups, |name| RunningPart::Group(name.clone())) {
                     let assigned = group.members.iter().flat_map(|member| &member.assignment);
                     self.groups.entry(name).or_default().extend(assigned.map(|at| at.topic.to_string()));
                 }
             }
             AdminResult::GroupOffsets(groups) => {
-                for (name, offsets) in self.successes(groups, |name| format!("group {name}")) {
+                for (name, offsets) in self.successes(groups, |name| RunningPart::Group(name.clone())) {
                     self.groups
                         .entry(name)
                         .or_default()
@@ -135,7 +138,7 @@ impl Answers {
     fn successes<K: Ord, V>(
         &mut self,
         results: ResultMap<K, V>,
-        subject: impl Fn(&K) -> String,
+        subject: impl Fn(&K) -> RunningPart,
     ) -> Vec<(K, V)> {
         let success = |(key, result): (K, Result<V, ClientError>)| {
             let value = result.map_err(|error| self.add_gap(subject(&key), &error)).ok()?;
@@ -144,7 +147,7 @@ impl Answers {
         results.into_iter().filter_map(success).collect()
     }
 
-    fn add_gap(&mut self, subject: String, error: &ClientError) {
+    fn add_gap(&mut self, subject: RunningPart, error: &ClientError) {
         self.cluster.gaps.push((subject, format!("could not be read: {error}")));
     }
 
@@ -164,7 +167,7 @@ impl Answers {
                 true => self
                     .cluster
                     .gaps
-                    .push((format!("group {name}"), "has neither partitions nor offsets".to_owned())),
+                    .push((RunningPart::Group(name), "has neither partitions nor offsets".to_owned())),
                 false => self.cluster.groups.push((name, topics.into_iter().collect())),
             }
         }

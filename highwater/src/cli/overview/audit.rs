@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use reports::plain::counted;
 use search::audit::show::Summary;
-use search::audit::{Effect, Finding, Subject};
+use search::audit::{AuditVerdict, Effect, Finding, Subject};
 use search::sweep::pool::StopReason;
 use search::sweep::show::Status;
 
@@ -24,17 +24,18 @@ pub fn overview(summary: &Summary<'_>, ended: StopReason, pages: &Pages) -> Over
     });
     let findings =
         diagnosis.findings.iter().enumerate().map(|(index, it)| group(summary, it, pages.get(&index)));
-    let scope = summary.differences().chain(summary.introduction()).chain([summary.limits()]);
+    let scope = summary.qualifications().into_iter().chain(summary.introduction()).chain([summary.limits()]);
     Overview {
         title: format!("Audit of {}", summary.audit.scenario.name),
-        status: match Status::of(diagnosis.verdict(), ended, runs < summary.planned) {
-            Status::Pass if summary.is_conditional() => Status::Conditional,
+        status: match Status::of(diagnosis.verdict(), ended, summary.outcome() == AuditVerdict::Incomplete) {
+            Status::Pass if summary.outcome() == AuditVerdict::Conditional => Status::Conditional,
             status => status,
         },
         result: format!(
-            "{} in {runs} of {}",
+            "{} in {runs} of {}{}",
             counted(diagnosis.count() as u64, "finding"),
-            counted(summary.planned, "run")
+            counted(summary.planned, "run"),
+            summary.clauses()
         ),
         scope: scope.chain(summary.skipped_line()).collect(),
         groups: defects.chain(findings).collect(),

@@ -7,12 +7,14 @@ use reports::{Cause, Verdict};
 use scenario::Caveat;
 use scenario::origin::Item;
 
+use crate::audit::accepted::{AcceptedEntries, FindingId};
 use crate::audit::changes::{Changed, topic_of};
 use crate::audit::edits::{self, Edit, Origins};
 use crate::audit::faults::Fault;
 use crate::audit::plan::Audit;
 use crate::audit::results::{Impact, Results, Run, Subject, worst};
 use crate::audit::settings::DEFAULT_REPLICAS;
+use crate::audit::standing::{JudgedCaveat, Standing, StandingJudge};
 use crate::audit::weakness::{Examiner, Repair, Weakness};
 use crate::remedy::{Applied, Change, join_risks};
 
@@ -34,6 +36,8 @@ pub struct Finding {
     pub risk: Option<String>,
     /// The worst run that is left with all remedies, if they were tried.
     pub after: Option<Run>,
+    pub(super) id: FindingId,
+    pub(super) standing: Standing,
     repair: Option<Repair>,
 }
 
@@ -44,6 +48,10 @@ pub struct Diagnosis {
     pub defects: Vec<Caveat>,
     /// Worst first.
     pub findings: Vec<Finding>,
+    /// The defects and the findings that are accepted or undecided, and so are not among those above.
+    pub(super) defects_set_aside: Vec<JudgedCaveat>,
+    pub(super) findings_set_aside: Vec<Finding>,
+    pub(super) differences: Vec<JudgedCaveat>,
     pub results: Results,
     /// The results with all remedies.
     pub(super) repaired: Option<Results>,
@@ -68,17 +76,19 @@ impl Finding {
         causes.iter().filter_map(|cause| cause.setting.as_ref()).any(|setting| setting.name == *own)
     }
 
-    fn new(run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
-        let (dependents, edits) = (Vec::new(), Vec::new());
+    fn new(judge: &StandingJudge<'_>, run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
+        let (id, standing) = judge.of_failure(&run, &faults, repair.as_ref());
         Finding {
             title: None,
             runs: vec![run],
-            dependents,
+            dependents: Vec::new(),
             faults,
-            edits,
+            edits: Vec::new(),
             remedy: None,
             risk: None,
             after: None,
+            id,
+            standing,
             repair,
         }
     }
@@ -89,9 +99,25 @@ impl Finding {
 }
 
 impl Diagnosis {
-    pub fn new(audit: &Audit, results: Results, origins: Origins<'_>) -> Diagnosis {
-        let mut diagnosis =
-            Diagnosis { defects: defects(audit, origins), findings: Vec::new(), results, repaired: None };
+    pub fn new(
+        audit: &Audit,
+        results: Results,
+        origins: Origins<'_>,
+        accepted: &AcceptedEntries,
+    ) -> Diagnosis {
+        let judge = StandingJudge::new(audit, accepted, results.violation.is_some());
+        let judged = defects(audit, origins).into_iter().map(|defect| judge.of_defect(defect));
+        let (open, defects_set_aside): (Vec<_>, Vec<_>) =
+            judged.partition(|it| it.standing == Standing::Open);
+        let mut diagnosis = Diagnosis {
+            defects: open.into_iter().map(|it| it.caveat).collect(),
+            findings: Vec::new(),
+            defects_set_aside,
+            findings_set_aside: Vec::new(),
+            differences: judge.differences.clone(),
+            results,
+            repaired: None,
+        };
         let failing = diagnosis.results.worst_runs().into_iter().filter(|run| run.impact.fails());
         let subjects: Vec<Subject> = failing.map(|run| run.subject.clone()).collect();
 
@@ -104,9 +130,9 @@ impl Diagnosis {
             let is_open =
                 |run: &&Run| !repairs.iter().any(|repair| repair.weakness.explains(&audit.faults[run.fault]));
             unexplained.extend(worst(diagnosis.results.failing(subject).filter(is_open)).cloned());
-            repairs.into_iter().for_each(|repair| diagnosis.add(audit, subject, repair));
+            repairs.into_iter().for_each(|repair| diagnosis.add(&judge, subject, repair));
         }
-        diagnosis.add_dependents(audit, unexplained);
+        diagnosis.add_dependents(&judge, unexplained);
 
         for finding in &mut diagnosis.findings {
             finding.runs.sort_by(Run::rank);
@@ -122,10 +148,13 @@ impl Diagnosis {
                 join_risks(&Vec::from_iter(applied.iter().filter_map(|(change, _)| change.risk())));
         }
         diagnosis.findings.sort_by(|a, b| a.worst().rank(b.worst()));
+        diagnosis.findings_set_aside =
+            diagnosis.findings.extract_if(.., |it| it.standing != Standing::Open).collect();
         diagnosis
     }
 
-    fn add(&mut self, audit: &Audit, subject: &Subject, repair: Repair) {
+    fn add(&mut self, judge: &StandingJudge<'_>, subject: &Subject, repair: Repair) {
+        let audit = judge.audit;
         let explained =
             self.results.failing(subject).filter(|run| repair.weakness.explains(&audit.faults[run.fault]));
         // A run in which the quorum is down would give that as the reason.
@@ -134,18 +163,33 @@ impl Diagnosis {
         let run = worst(explained.clone().filter(has_quorum)).or_else(|| worst(explained.clone()));
         let run = run.expect("a repair explains a fault").clone();
         let faults = explained.map(|run| run.fault).collect();
-        match self.findings.iter_mut().find(|finding| finding.weakness() == Some(&repair.weakness)) {
-            Some(finding) => {
-                finding.runs.push(run);
-                finding.faults.extend(faults);
-                finding.repair.as_mut().expect("it has a weakness").absorb(repair);
-            }
-            None => self.findings.push(Finding::new(run, faults, Some(repair))),
+        self.merge(Finding::new(judge, run, faults, Some(repair)), |known, new| {
+            known.weakness() == new.weakness()
+        });
+    }
+
+    /// Adds the finding of one subject to one that is alike and has the same standing, if there is one. Returns its index.
+    fn merge(&mut self, new: Finding, is_alike: impl Fn(&Finding, &Finding) -> bool) -> usize {
+        let Some(index) =
+            self.findings.iter().position(|known| is_alike(known, &new) && known.standing == new.standing)
+        else {
+            self.findings.push(new);
+            return self.findings.len() - 1;
+        };
+
+        let known = &mut self.findings[index];
+        assert_eq!(known.id.name, new.id.name);
+        known.id.about.extend(new.id.about);
+        known.runs.extend(new.runs);
+        known.faults.extend(new.faults);
+        if let Some((repair, other)) = known.repair.as_mut().zip(new.repair) {
+            repair.absorb(other);
         }
+        index
     }
 
     /// Adds each subject to the first finding that has its worst fault and that it can depend on.
-    fn add_dependents(&mut self, audit: &Audit, mut runs: Vec<Run>) {
+    fn add_dependents(&mut self, judge: &StandingJudge<'_>, mut runs: Vec<Run>) {
         let mut findings_of: BTreeMap<Subject, Vec<usize>> = BTreeMap::new();
         for (index, finding) in self.findings.iter().enumerate() {
             finding
@@ -157,7 +201,7 @@ impl Diagnosis {
         // A subject comes after those on which it depends.
         runs.sort_by(|a, b| a.subject.cmp(&b.subject));
         for run in runs {
-            let needed = dependencies(audit, &run);
+            let needed = dependencies(judge.audit, &run);
             let candidates = needed.iter().filter_map(|subject| findings_of.get(subject)).flatten().copied();
             let cause = candidates.filter(|index| self.findings[*index].faults.contains(&run.fault)).min();
 
@@ -165,35 +209,33 @@ impl Diagnosis {
             match cause {
                 Some(index) if own.contains(&index) => {}
                 Some(index) => self.findings[index].dependents.push(run.subject),
-                None => own.push(self.add_unexplained(audit, run)),
+                None => own.push(self.add_unexplained(judge, run)),
             }
         }
     }
 
     /// Groups the subjects that one kind of fault harms in the same way and for the same reason. Returns the index of
     /// the finding.
-    fn add_unexplained(&mut self, audit: &Audit, run: Run) -> usize {
+    fn add_unexplained(&mut self, judge: &StandingJudge<'_>, run: Run) -> usize {
         let key = |run: &Run| {
             let cause = run.impact.causes.iter().rev().find_map(|cause| cause.setting.clone());
-            (discriminant(&audit.faults[run.fault]), run.impact.effect(), cause)
+            (discriminant(&judge.audit.faults[run.fault]), run.impact.effect(), cause)
         };
         let faults = self.results.failing(&run.subject).map(|run| run.fault).collect();
-        let is_alike = |finding: &Finding| finding.repair.is_none() && key(finding.worst()) == key(&run);
-        let Some(index) = self.findings.iter().position(is_alike) else {
-            self.findings.push(Finding::new(run, faults, None));
-            return self.findings.len() - 1;
-        };
-
-        self.findings[index].runs.push(run);
-        self.findings[index].faults.extend(faults);
-        index
+        self.merge(Finding::new(judge, run, faults, None), |known, new| {
+            known.repair.is_none() && key(known.worst()) == key(new.worst())
+        })
     }
 
     /// Returns the audit of the cluster with all remedies at once, if there are any.
     pub fn trial(&self, audit: &Audit) -> Option<Audit> {
         let repairable = || self.findings.iter().filter(|finding| finding.remedy.is_some());
-        let changes: Vec<&Change> =
-            repairable().flat_map(|it| &it.repair).flat_map(|it| &it.changes).collect();
+        repairable().next()?;
+
+        // A weakness that was set aside, such as a single voter, would make every remedy look insufficient.
+        let all =
+            repairable().chain(self.findings_set_aside.iter().filter(|finding| finding.remedy.is_some()));
+        let changes: Vec<&Change> = all.flat_map(|it| &it.repair).flat_map(|it| &it.changes).collect();
         let subjects: BTreeSet<&Subject> = repairable().flat_map(Finding::subjects).collect();
         let faults: BTreeSet<usize> =
             subjects.iter().flat_map(|it| self.results.failing(it)).map(|run| run.fault).collect();
@@ -232,7 +274,8 @@ impl Diagnosis {
     /// Returns true if the outage of a finding's worst run is explained by another finding. One fault can show both.
     pub(super) fn has_foreign_causes(&self, finding: &Finding) -> bool {
         let causes = &finding.worst().impact.causes;
-        !finding.is_named_in(causes) && self.findings.iter().any(|other| other.is_named_in(causes))
+        !finding.is_named_in(causes)
+            && self.findings.iter().chain(&self.findings_set_aside).any(|other| other.is_named_in(causes))
     }
 
     pub fn count(&self) -> usize {

@@ -1,20 +1,27 @@
 //! The format of `audit --json`. The names of the fields are a public interface.
 
+use std::collections::BTreeSet;
+
+use reports::Verdict;
 use scenario::Caveat;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::audit::accepted::{AuditEntry, EntryUsage, FindingId};
 use crate::audit::edits::Edit;
 use crate::audit::faults::Fault;
 use crate::audit::findings::Finding;
 use crate::audit::results::{Impact, Run, Subject};
 use crate::audit::show::{Summary, cause};
+use crate::audit::standing::{JudgedCaveat, Standing};
+use crate::audit::verdict::{AuditVerdict, PRESUMPTION};
 use crate::sweep::summary::round;
 
 #[derive(Serialize)]
 struct Document<'a> {
     scenario: &'a str,
     verdict: &'static str,
+    presumes: &'static str,
     version: String,
     runs: u64,
     planned: u64,
@@ -22,21 +29,46 @@ struct Document<'a> {
     simulated_topics: usize,
     max_outage_seconds: f64,
     faults: Vec<String>,
-    differences: Vec<CaveatJson<'a>>,
+    differences: Vec<DifferenceJson<'a>>,
     not_tested: Vec<String>,
     findings: Vec<FindingJson<'a>>,
+    undecided: Vec<UndecidedJson<'a>>,
+    accepted: Vec<EntryJson<'a>>,
     subjects: Vec<SubjectJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct CaveatJson<'a> {
+struct DifferenceJson<'a> {
     text: &'a str,
     file: Option<&'a str>,
     line: Option<usize>,
+    name: &'a str,
+    about: &'a BTreeSet<String>,
+    unread: bool,
+    render: Option<&'a str>,
+    accepted: bool,
+    entry: Option<Value>,
+}
+
+#[derive(Serialize)]
+struct UndecidedJson<'a> {
+    subjects: Vec<String>,
+    differences: &'a BTreeSet<String>,
+}
+
+#[derive(Serialize)]
+struct EntryJson<'a> {
+    name: &'a str,
+    about: Option<&'a BTreeSet<String>>,
+    reason: &'a str,
+    state: &'static str,
 }
 
 #[derive(Default, Serialize)]
 struct FindingJson<'a> {
+    name: String,
+    about: BTreeSet<String>,
+    entry: Value,
     title: String,
     file: Option<&'a str>,
     line: Option<usize>,
@@ -94,17 +126,21 @@ struct ImpactJson {
 impl Summary<'_> {
     pub fn json(&self) -> Value {
         let (audit, diagnosis) = (self.audit, self.diagnosis);
-        let defects = diagnosis.defects.iter().map(caveat).map(|CaveatJson { text, file, line }| {
-            FindingJson { title: text.to_owned(), file, line, ..FindingJson::default() }
-        });
+        let defects = diagnosis.defects.iter().map(|defect| self.defect_json(defect));
+        let undecided = self
+            .undecided()
+            .into_iter()
+            .map(|it| UndecidedJson { subjects: it.subjects, differences: it.differences });
         let mut remedies = diagnosis.remedies();
         reports::json::to_value(&Document {
             scenario: &audit.scenario.name,
-            verdict: match diagnosis.verdict() {
-                _ if self.is_incomplete() => "incomplete",
-                _ if self.is_conditional() => "conditional",
-                verdict => verdict.name(),
+            verdict: match self.outcome() {
+                AuditVerdict::Pass => Verdict::Pass.name(),
+                AuditVerdict::Conditional => "conditional",
+                AuditVerdict::Incomplete => "incomplete",
+                AuditVerdict::Fail(verdict) => verdict.name(),
             },
+            presumes: PRESUMPTION,
             version: audit.scenario.cluster.release.to_string(),
             runs: diagnosis.results.runs,
             planned: self.planned,
@@ -112,7 +148,9 @@ impl Summary<'_> {
             simulated_topics: self.simulated.topics,
             max_outage_seconds: audit.max_outage.as_secs_f64(),
             faults: audit.faults.iter().map(Fault::name).collect(),
-            differences: audit.scenario.differences.iter().map(caveat).collect(),
+            differences: diagnosis.differences.iter().map(|it| self.difference_json(it)).collect(),
+            undecided: undecided.collect(),
+            accepted: self.entries().into_iter().map(|(entry, usage)| entry_json(entry, &usage)).collect(),
             not_tested: [audit.not_tested(), self.skipped.to_vec()].concat(),
             findings: defects
                 .chain(diagnosis.findings.iter().map(|finding| self.finding_json(finding)))
@@ -126,6 +164,41 @@ impl Summary<'_> {
         })
     }
 
+    fn suggested_json(&self, id: &FindingId) -> Value {
+        serde_json::from_str(&self.accepted.suggest(id)).expect("a suggested entry is JSON")
+    }
+
+    fn difference_json<'a>(
+        &self,
+        JudgedCaveat { caveat, id, standing }: &'a JudgedCaveat,
+    ) -> DifferenceJson<'a> {
+        let is_open = *standing == Standing::Open;
+        DifferenceJson {
+            text: &caveat.text,
+            file: caveat.file.as_deref(),
+            line: caveat.line,
+            name: &id.name,
+            about: &id.about,
+            unread: caveat.is_unread,
+            render: caveat.render.as_deref(),
+            accepted: !is_open,
+            entry: is_open.then(|| self.suggested_json(id)),
+        }
+    }
+
+    fn defect_json<'a>(&self, defect: &'a Caveat) -> FindingJson<'a> {
+        let id = FindingId::of_caveat(defect);
+        FindingJson {
+            entry: self.suggested_json(&id),
+            name: id.name,
+            about: id.about,
+            title: defect.text.clone(),
+            file: defect.file.as_deref(),
+            line: defect.line,
+            ..FindingJson::default()
+        }
+    }
+
     fn finding_json<'a>(&self, finding: &'a Finding) -> FindingJson<'a> {
         let edit = |Edit { file, lines, key, old, new }: &'a Edit| EditJson {
             file,
@@ -136,6 +209,9 @@ impl Summary<'_> {
         };
         let tried = finding.remedy.clone().zip(finding.after.as_ref());
         FindingJson {
+            name: finding.id.name.clone(),
+            about: finding.id.about.clone(),
+            entry: self.suggested_json(&finding.id),
             title: self.title(finding),
             file: finding.edits.first().map(|edit| edit.file.as_str()),
             line: finding.edits.first().and_then(|edit| edit.lines.first().copied()),
@@ -171,8 +247,13 @@ impl Summary<'_> {
     }
 }
 
-fn caveat(caveat: &Caveat) -> CaveatJson<'_> {
-    CaveatJson { text: &caveat.text, file: caveat.file.as_deref(), line: caveat.line }
+fn entry_json<'a>(entry: &'a AuditEntry, usage: &EntryUsage) -> EntryJson<'a> {
+    let state = match usage {
+        EntryUsage::Occurred { .. } => "occurred",
+        EntryUsage::Gone => "gone",
+        EntryUsage::Untried => "untried",
+    };
+    EntryJson { name: &entry.name, about: entry.about.as_ref(), reason: &entry.reason, state }
 }
 
 fn kind_and_name(subject: &Subject) -> (&'static str, Option<&str>) {

@@ -1,8 +1,9 @@
 //! The topics that an audit adds: one with the cluster's defaults, and two for transactions.
 
-use scenario::{Caveat, Scenario, Topic};
+use scenario::{Caveat, ClusterFact, Scenario, Topic};
 
 use crate::audit::settings::{self, DEFAULT_REPLICAS, Role, UNCLEAN};
+use crate::audit::standing::TOO_MANY_REPLICAS;
 use crate::remedy::{MIN_ISR, SAFE_REPLICAS};
 
 /// More partitions would show nothing new, because each broker already leads one.
@@ -67,7 +68,13 @@ impl DefaultTopic {
                 config: Default::default(),
             },
             is_auto_created: creates && automatic == replicas,
-            defect: (replicas > brokers).then_some(Caveat { text, ..Caveat::default() }),
+            defect: (replicas > brokers).then_some(Caveat {
+                text,
+                name: Some(TOO_MANY_REPLICAS.to_owned()),
+                about: vec![DEFAULT_REPLICAS.to_owned()],
+                facts: vec![ClusterFact::Brokers, ClusterFact::Setting(DEFAULT_REPLICAS.to_owned())],
+                ..Caveat::default()
+            }),
         })
     }
 

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use reports::Verdict;
 use reports::plain::{counted, sanitize_line};
 use reports::terminal::{Verbosity, WIDTH};
 
+use crate::audit::accepted::AcceptedEntries;
 use crate::audit::faults::{CLIENT_TIMEOUTS, Fault};
 use crate::audit::findings::{Diagnosis, Finding};
 use crate::audit::plan::Audit;
@@ -21,6 +21,7 @@ const MAX_NAMED: usize = 3;
 pub struct Summary<'a> {
     pub audit: &'a Audit,
     pub diagnosis: &'a Diagnosis,
+    pub accepted: &'a AcceptedEntries,
     /// The user's command line, without `--seeds` and the options for output.
     pub command: String,
     /// The number of runs that were planned.
@@ -73,7 +74,7 @@ pub(super) fn cause(impact: &Impact) -> Option<String> {
 }
 
 /// Joins the first few items, and counts the rest.
-fn some(items: &[String], separator: &str) -> String {
+pub(super) fn some(items: &[String], separator: &str) -> String {
     let (named, rest) = items.split_at(items.len().min(MAX_NAMED));
     let more = if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
     named.join(separator) + &more
@@ -161,10 +162,14 @@ impl Summary<'_> {
             self.introduction().iter().for_each(|line| text += &wrapped("", line));
             text += &self.describe_findings(verbosity == Verbosity::Verbose);
             text += &self.describe_passing();
+            text += &self.suggested_entries();
             text += &format!("\n{}", wrapped("", &self.limits()));
         }
         text.extend(self.skipped_line().map(|line| wrapped("", &line)));
-        text.extend(self.differences().map(|line| wrapped("", &line)));
+        for line in self.qualifications() {
+            let is_command = line.starts_with(' ');
+            text += &if is_command { format!("{}\n", sanitize_line(&line)) } else { wrapped("", &line) };
+        }
         format!("{text}{}\n", self.verdict())
     }
 
@@ -174,10 +179,6 @@ impl Summary<'_> {
 
     pub fn skipped_line(&self) -> Option<String> {
         (!self.skipped.is_empty()).then(|| format!("Not tested (--skip): {}", self.skipped.join(", ")))
-    }
-
-    pub fn differences(&self) -> impl Iterator<Item = String> {
-        self.audit.scenario.differences.iter().map(|difference| format!("Difference: {difference}."))
     }
 
     fn describe_findings(&self, shows_all: bool) -> String {
@@ -239,29 +240,6 @@ impl Summary<'_> {
         text
     }
 
-    /// Returns true if nothing has failed, but the cluster that was tried may not be the user's.
-    pub fn is_conditional(&self) -> bool {
-        self.diagnosis.verdict() == Verdict::Pass && !self.audit.scenario.differences.is_empty()
-    }
-
-    /// Returns true if nothing has failed, but not all runs were made.
-    pub(super) fn is_incomplete(&self) -> bool {
-        self.diagnosis.verdict() == Verdict::Pass && self.diagnosis.results.runs < self.planned
-    }
-
-    pub fn verdict(&self) -> String {
-        let runs = self.diagnosis.results.runs;
-        let planned = counted(self.planned, "run");
-        let result = match self.diagnosis.count() {
-            0 if self.is_incomplete() => format!("INCOMPLETE: {runs} of {planned}"),
-            0 if self.is_conditional() => format!("CONDITIONAL PASS: {}", counted(runs, "run")),
-            0 => format!("PASS: {}", counted(runs, "run")),
-            count => format!("FAIL: {} in {runs} of {planned}", counted(count as u64, "finding")),
-        };
-        let differences = reports::scope::differences(self.audit.scenario.differences.len() as u64);
-        [result].into_iter().chain(differences).collect::<Vec<_>>().join("; ")
-    }
-
     pub fn introduction(&self) -> Vec<String> {
         let Audit { scenario, groups, faults, max_outage, .. } = self.audit;
         let partitions: usize = scenario.topics.iter().map(|topic| topic.partitions as usize).sum();
@@ -286,7 +264,7 @@ impl Summary<'_> {
 }
 
 /// Wraps a paragraph with a hanging indent. Names stay whole, so that they can be searched for and copied.
-fn wrapped(indent: &str, text: &str) -> String {
+pub(super) fn wrapped(indent: &str, text: &str) -> String {
     let hanging = format!("{indent}  ");
     let options = textwrap::Options::new(WIDTH)
         .initial_indent(indent)

@@ -16,7 +16,7 @@ use crate::audit::results::Subject;
 use crate::audit::settings::{self, DEFAULT_REPLICAS, Role, TRANSACTION_MIN_ISR, TopicDefaults, UNCLEAN};
 use crate::remedy::{Change, MIN_ISR, SAFE_REPLICAS, Scope, replicas, replication_setting};
 
-const SESSION_TIMEOUT: &str = "broker.session.timeout.ms";
+pub const SESSION_TIMEOUT: &str = "broker.session.timeout.ms";
 const DEFAULT_SESSION_MS: usize = 9_000;
 /// The time that a failover takes beyond the session, for the election and the clients' retries.
 const FAILOVER_MS: usize = 5_000;

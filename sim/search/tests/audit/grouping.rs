@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use scenario::origin::ScenarioOrigins;
 use scenario::{Duration, ScenarioFile};
-use search::audit::{Audit, Diagnosis, Grouping, Probe, Results, Sample, SampleSize, Subject};
+use search::audit::{
+    AcceptedEntries, Audit, Diagnosis, Grouping, Probe, Results, Sample, SampleSize, Subject,
+};
 use serde_json::{Map, Value, json};
 use sim::runner::RunOptions;
 use xxhash_rust::xxh3::xxh3_64;
@@ -57,7 +59,8 @@ fn findings(document: &Value, grouping: Grouping) -> BTreeSet<ComparedFinding> {
     let audit = audit(&file, grouping);
     let origins = ScenarioOrigins::new(&file);
 
-    let mut diagnosis = Diagnosis::new(&audit, run(&audit), &|item| origins.of(item));
+    let mut diagnosis =
+        Diagnosis::new(&audit, run(&audit), &|item| origins.of(item), &AcceptedEntries::default());
     if let Some(trial) = diagnosis.trial(&audit).map(Arc::new) {
         diagnosis.add_trial(&trial, run(&trial));
     }

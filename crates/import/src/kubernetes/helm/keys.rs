@@ -13,6 +13,7 @@ use crate::kubernetes::{at, list, peek, scalars, switch};
 use crate::model::{SECURITY_REASON, ZOOKEEPER_REASON};
 use crate::recognise::topics::{MANAGER, seems_to_create_topics};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::script::may_change_topics;
 use crate::unread::Harmless;
 use crate::yaml::Node;
@@ -179,7 +180,7 @@ pub fn report_values(values: &Rc<Node>, remarks: &mut Remarks) -> Result<(), Imp
     };
     if !may_be_bitnami {
         let reason = "not Bitnami's image of Kafka, but the values are taken to be for Bitnami's chart";
-        doubt(values, "image.repository", reason, remarks);
+        doubt(rules::UNREAD_KEY.with(rules::EVERYTHING), values, "image.repository", reason, remarks);
     }
     if let [command] = &list(values, "command")[..] {
         accept(command, "", &["/scripts/setup.sh"]);
@@ -209,7 +210,12 @@ fn check_removed_defaults(node: &Rc<Node>, scope: &str, remarks: &mut Remarks) {
     for key in OLD_KEYS.map(|(key, ..)| key).into_iter().chain(["replicaCount", "replicationFactor"]) {
         if let Some(null) = node.field(key).filter(|_| at(node, key).is_none()) {
             let reason = "null removes the chart's default, but that default was taken; write a value";
-            remarks.difference(&null.location(), path(scope, key), reason);
+            remarks.difference(
+                rules::UNREAD_KEY.with(rules::EVERYTHING),
+                &null.location(),
+                path(scope, key),
+                reason,
+            );
         }
     }
 }
@@ -218,7 +224,7 @@ fn check_additions(values: &Rc<Node>, scope: &str, remarks: &mut Remarks) -> Res
     for (feature, effect) in FEATURES {
         let feature = path(scope, feature);
         match switch(values, &path(&feature, "enabled"))? {
-            true => doubt(values, &feature, effect, remarks),
+            true => doubt(rules::NOT_SIMULATED, values, &feature, effect, remarks),
             false => dismiss(values, &feature, "not enabled", remarks),
         }
     }
@@ -234,7 +240,13 @@ fn check_additions(values: &Rc<Node>, scope: &str, remarks: &mut Remarks) -> Res
             || may_change_topics(&text, &|_| None)
             || signs.iter().any(|sign| text.contains(sign))
         {
-            doubt(values, &key, "may change the topics or the servers, and was not followed", remarks);
+            doubt(
+                rules::UNREAD_KEY.with_defaults(),
+                values,
+                &key,
+                "may change the topics or the servers, and was not followed",
+                remarks,
+            );
         } else {
             dismiss(values, &key, "names no change of topics or settings", remarks);
         }

@@ -7,6 +7,7 @@ use crate::kubernetes::harmless::doubt;
 use crate::kubernetes::{at, list, peek, place};
 use crate::model::Setting;
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 /// The key, the default name and the default port of each listener.
@@ -39,9 +40,15 @@ struct ChartListener {
 
 /// Checks the listeners of a server since version 24 of the chart. It has those whose keys are `in_use`.
 pub fn check(values: &Rc<Node>, in_use: &[&str], remarks: &mut Remarks) {
-    doubt(values, "listeners.advertisedListeners", OVERRIDE_REASON, remarks);
+    doubt(rules::UNCHECKED_LISTENER, values, "listeners.advertisedListeners", OVERRIDE_REASON, remarks);
     if !peek(values, "listeners.overrideListeners").is_empty() {
-        return doubt(values, "listeners.overrideListeners", OVERRIDE_REASON, remarks);
+        return doubt(
+            rules::UNCHECKED_LISTENER,
+            values,
+            "listeners.overrideListeners",
+            OVERRIDE_REASON,
+            remarks,
+        );
     }
 
     let listeners = generated(values, in_use);
@@ -49,9 +56,19 @@ pub fn check(values: &Rc<Node>, in_use: &[&str], remarks: &mut Remarks) {
     for (index, listener) in listeners.iter().enumerate() {
         let ChartListener { path, location, name, port, protocol } = listener;
         if [name, port, protocol, &protocol_map].iter().any(|value| value.contains(['$', '{'])) {
-            remarks.difference(location, path, "it has a placeholder, so it was not checked");
+            remarks.difference(
+                rules::UNCHECKED_LISTENER,
+                location,
+                path,
+                "it has a placeholder, so it was not checked",
+            );
         } else if let Some(problem) = listener.problem(&listeners[..index], &protocol_map) {
-            remarks.defect(location, path, format!("{problem}, so Kafka does not start"));
+            remarks.defect(
+                rules::BROKEN_LISTENER,
+                location,
+                path,
+                format!("{problem}, so Kafka does not start"),
+            );
         }
     }
 }
@@ -59,12 +76,13 @@ pub fn check(values: &Rc<Node>, in_use: &[&str], remarks: &mut Remarks) {
 /// Checks the listeners before version 24. The default ports have changed, so only written ones are compared.
 pub fn check_before_24(values: &Rc<Node>, remarks: &mut Remarks) {
     for path in ["listeners", "advertisedListeners", "listenerSecurityProtocolMap"] {
-        doubt(values, path, OVERRIDE_REASON, remarks);
+        doubt(rules::UNCHECKED_LISTENER, values, path, OVERRIDE_REASON, remarks);
     }
     let ports = at(values, "containerPorts").map_or(&[][..], |ports| ports.entries());
     for (index, port) in ports.iter().enumerate() {
         if ports[..index].iter().any(|other| peek(&other.node, "") == peek(&port.node, "")) {
             doubt(
+                rules::UNCHECKED_LISTENER,
                 values,
                 "containerPorts",
                 "Kafka does not start if two of its listeners share a port",
@@ -77,7 +95,7 @@ pub fn check_before_24(values: &Rc<Node>, remarks: &mut Remarks) {
 /// Turns the settings that replace generated ones into differences. Without the rest, they cannot be validated.
 pub fn remove_overrides(config: &mut Vec<Setting>, remarks: &mut Remarks) {
     for setting in config.extract_if(.., |setting| GENERATED.contains(&setting.name.as_str())) {
-        remarks.difference(&setting.location, setting.written, OVERRIDE_REASON);
+        remarks.difference(rules::UNCHECKED_LISTENER, &setting.location, setting.written, OVERRIDE_REASON);
     }
 }
 

@@ -19,7 +19,7 @@ use crate::image::{Container, Meaning, Variable, Vendor};
 use crate::model::{Inventory, Server, Setting, Spelling, Topic, Version};
 use crate::script::check_hook;
 use crate::yaml::{Entry, Node, Value};
-use crate::{ImportError, files, image, properties};
+use crate::{ImportError, files, image, properties, rules};
 
 /// Keys that hold settings, as a map or as the text of a properties file. Later ones take precedence.
 const CONFIG_KEYS: [&str; 5] =
@@ -61,6 +61,7 @@ const START_FILES: [&str; 3] = [
     "/bitnami/kafka/config/server.properties",
     "/scripts/setup.sh",
 ];
+const FIRST_WITH_KRAFT: u32 = 22;
 const FIRST_WITH_TWO_SETS: u32 = 24;
 const FIRST_WITH_KAFKA_4: u32 = 32;
 const LAST_IN_OLD_CHART: (u32, u32) = (3, 5);
@@ -111,14 +112,24 @@ pub fn read(files: &[Rc<Node>], major: Option<u32>, inventory: &mut Inventory) -
         OLD_KEYS.iter().map(|(key, ..)| *key).chain(["replicaCount"]).any(|key| at(&values, key).is_some());
     let is_old = major.map_or(has_old_key && !is_new, |major| major < FIRST_WITH_TWO_SETS);
     let mut chart = Chart { values: &values, major, is_old, inventory };
-    chart.check_generation();
+    match major {
+        Some(major) => chart.check_generation(major),
+        None => chart.remark_on_unknown_version(has_old_key),
+    }
     if chart.is_old {
         chart.read_before_24()?
     } else {
         chart.read_sets()?
     }
     topics(&values, inventory)?;
-    keys::report_values(&values, &mut inventory.remarks)
+
+    // Any key that is not known may be how this chart takes a setting.
+    let first = inventory.remarks.list.len();
+    keys::report_values(&values, &mut inventory.remarks)?;
+    inventory
+        .remarks
+        .amend(first, |rule| if rule.name == rules::UNREAD_KEY.name { rule.with_defaults() } else { rule });
+    Ok(())
 }
 
 struct Chart<'a> {
@@ -131,8 +142,7 @@ struct Chart<'a> {
 
 impl Chart<'_> {
     /// Helm ignores the keys of other versions of the chart without a word.
-    fn check_generation(&mut self) {
-        let Some(major) = self.major else { return };
+    fn check_generation(&mut self, major: u32) {
         let foreign: &[&str] = match major {
             ..FIRST_WITH_TWO_SETS => &["extraConfig", "extraConfigYaml", "overrideConfiguration"],
             FIRST_WITH_TWO_SETS..FIRST_WITH_KAFKA_4 => &["overrideConfiguration"],
@@ -141,9 +151,40 @@ impl Chart<'_> {
         let reason = format!("imported, although version {major} of the chart does not have this key");
         for set in ["", "controller", "broker"] {
             for key in foreign {
-                doubt(self.values, &path(set, key), &reason, &mut self.inventory.remarks);
+                doubt(
+                    rules::UNREAD_KEY.with(rules::SETTINGS),
+                    self.values,
+                    &path(set, key),
+                    &reason,
+                    &mut self.inventory.remarks,
+                );
             }
         }
+    }
+
+    /// Values that have only keys of the newest chart are evidently for that one. But an older key may either be in
+    /// effect, or be left over from an upgrade.
+    fn remark_on_unknown_version(&mut self, has_old_key: bool) {
+        let is_written = |key: &str| {
+            ["", "controller", "broker"].iter().any(|set| written(self.values, &path(set, key)).is_some())
+        };
+        let facts = match has_old_key {
+            true => rules::SERVERS,
+            false
+                if !self.version().is_exact
+                    && (is_written("extraConfig") || is_written("extraConfigYaml")) =>
+            {
+                rules::SETTINGS
+            }
+            false => return,
+        };
+        let reason = "not in the files, although it decides which of these keys count; `helm list` shows it";
+        self.inventory.remarks.difference(
+            rules::CHART_VERSION.with(facts),
+            &self.values.location(),
+            "the version of the chart",
+            reason,
+        );
     }
 
     fn read_sets(&mut self) -> Result<(), ImportError> {
@@ -156,7 +197,12 @@ impl Chart<'_> {
             || has_zookeeper && switch(self.values, "kraft.enabled")?
         {
             let reason = "the chart needs either ZooKeeper, or KRaft with controllers, and these values have both or neither";
-            self.inventory.remarks.difference(&self.values.location(), "the mode of the cluster", reason);
+            self.inventory.remarks.difference(
+                rules::UNREAD_KEY.about("kraft.enabled").with(rules::NODES),
+                &self.values.location(),
+                "the mode of the cluster",
+                reason,
+            );
         }
 
         let is_separate = switch(self.values, "controller.controllerOnly")?;
@@ -213,22 +259,20 @@ impl Chart<'_> {
                 );
             } else {
                 let reason = "left out, because only charts before version 24 read it, and other keys are for a later one";
-                doubt(self.values, key, reason, remarks);
+                doubt(rules::UNREAD_KEY, self.values, key, reason, remarks);
             }
         }
         remark_on_placement(Some(self.values), brokers.len(), self.inventory);
     }
 
     fn read_before_24(&mut self) -> Result<(), ImportError> {
-        // Version 22 has changed the default from ZooKeeper to KRaft.
         let without_zookeeper = self.is_off("zookeeper.enabled")?;
         let has_servers = !list(self.values, "externalZookeeper.servers").is_empty();
-        let uses_kraft = switch(self.values, "kraft.enabled")? || without_zookeeper && !has_servers;
+        let has_kraft_by_default = self.major >= Some(FIRST_WITH_KRAFT) && !self.is_off("kraft.enabled")?;
+        let uses_kraft = switch(self.values, "kraft.enabled")?
+            || has_kraft_by_default
+            || without_zookeeper && !has_servers;
         self.read_zookeeper(!uses_kraft)?;
-        if !has_servers && ["zookeeper", "kraft"].iter().all(|key| at(self.values, key).is_none()) {
-            let reason = "not set, so the chart is taken to be older than version 22, and to use ZooKeeper";
-            self.inventory.remarks.difference(&self.values.location(), "zookeeper.enabled", reason);
-        }
         listeners::check_before_24(self.values, &mut self.inventory.remarks);
 
         let mut config = self.config(&[""])?;
@@ -275,7 +319,13 @@ impl Chart<'_> {
         remark_on_placement(at(self.values, "zookeeper"), own as usize, self.inventory);
         if external == 1 {
             let reason = "one address may stand for a whole ensemble, whose size is not in the files";
-            doubt(self.values, "externalZookeeper.servers", reason, &mut self.inventory.remarks);
+            doubt(
+                rules::UNREAD_NODES.with(rules::CONTROLLERS),
+                self.values,
+                "externalZookeeper.servers",
+                reason,
+                &mut self.inventory.remarks,
+            );
         }
         Ok(())
     }
@@ -331,7 +381,13 @@ impl Chart<'_> {
         let remarks = &mut self.inventory.remarks;
         if count > 1 {
             let reason = "all pods share this claim, but each server is taken to have a disk of its own";
-            doubt(self.values, &path(set, "persistence.existingClaim"), reason, remarks);
+            doubt(
+                rules::ASSUMED_STORAGE,
+                self.values,
+                &path(set, "persistence.existingClaim"),
+                reason,
+                remarks,
+            );
         }
 
         let mount = written(self.values, &path(set, "persistence.mountPath"));
@@ -343,7 +399,7 @@ impl Chart<'_> {
         for dirs in [logs].into_iter().chain(setting("metadata.log.dir")) {
             if !dirs.value.split(',').all(|dir| is_within(dir, mount)) {
                 let reason = "not within persistence.mountPath, but taken to be on that volume";
-                remarks.difference(&dirs.location, &dirs.written, reason);
+                remarks.difference(rules::ASSUMED_STORAGE, &dirs.location, &dirs.written, reason);
             }
         }
 
@@ -362,7 +418,7 @@ impl Chart<'_> {
             };
             if list(self.values, &mounts).iter().any(hides) {
                 let reason = "may replace the logs, the settings or the start script, and was not read";
-                doubt(self.values, &mounts, reason, remarks);
+                doubt(rules::UNREAD_SETTINGS.with(rules::SETTINGS), self.values, &mounts, reason, remarks);
             }
         }
     }
@@ -442,10 +498,20 @@ impl Chart<'_> {
             };
             if !found.is_empty() && path.contains(other_key) {
                 let reason = "the chart that belongs to this version of Kafka may not read this key";
-                self.inventory.remarks.difference(&node.location(), path, reason);
+                self.inventory.remarks.difference(
+                    rules::UNREAD_KEY.with(rules::SETTINGS),
+                    &node.location(),
+                    path,
+                    reason,
+                );
             } else if path.ends_with("overrideConfiguration") && peek(node, "").lines().any(is_assignment) {
                 let reason = "the chart reads this text as YAML, and so drops lines of the form name=value";
-                self.inventory.remarks.difference(&node.location(), path, reason);
+                self.inventory.remarks.difference(
+                    rules::UNREAD_KEY.with(rules::SETTINGS),
+                    &node.location(),
+                    path,
+                    reason,
+                );
             }
             all.extend(found);
         }
@@ -455,7 +521,13 @@ impl Chart<'_> {
         if let Some(path) = own_file.filter(|_| !is_complete) {
             let reason =
                 "replaces the chart's whole server.properties, but lacks the roles or the log directory";
-            doubt(self.values, &path, reason, &mut self.inventory.remarks);
+            doubt(
+                rules::UNREAD_KEY.with(rules::SETTINGS),
+                self.values,
+                &path,
+                reason,
+                &mut self.inventory.remarks,
+            );
         }
         scopes.iter().for_each(|scope| self.remark_on_unread_config(scope));
         Ok(all)
@@ -465,6 +537,7 @@ impl Chart<'_> {
         let external = EXTERNAL_CONFIG_KEYS.map(|name| key(self.values, &path(scope, name)));
         for Setting { written, location, .. } in external.into_iter().filter(|it| !it.value.is_empty()) {
             self.inventory.remarks.difference(
+                rules::UNREAD_SETTINGS.with(rules::SETTINGS),
                 &location,
                 written,
                 "this object is not read, so its settings are missing",
@@ -473,7 +546,12 @@ impl Chart<'_> {
         for Setting { written, location, .. } in self.variables(scope).into_iter().filter(|_| !self.is_old) {
             let reason =
                 "not read, because the chart mounts server.properties, which the image then leaves as it is";
-            self.inventory.remarks.difference(&location, written, reason);
+            self.inventory.remarks.difference(
+                rules::UNREAD_KEY.with_variable(&written),
+                &location,
+                written,
+                reason,
+            );
         }
     }
 
@@ -487,7 +565,9 @@ impl Chart<'_> {
             let remarks = &mut self.inventory.remarks;
             match (Vendor::Bitnami.unchecked_reason(&variable, &[]), Vendor::Bitnami.meaning(name)) {
                 _ if name.is_empty() => item.mark_unread(),
-                (Some(reason), _) => remarks.difference(location, name, reason),
+                (Some(reason), _) => {
+                    remarks.difference(rules::UNKNOWN_VALUE.with_variable(name), location, name, reason)
+                }
                 (None, Meaning::Setting(setting) | Meaning::Alias(setting)) => {
                     all.push(Setting::new(&setting, value, location).written_as(name));
                 }

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use crate::kubernetes::facts_of;
 use crate::kubernetes::harmless::{
     ACCESS_REASON, CAPACITY_REASON, CONTAINER, LABEL_REASON, MONITORING_REASON, PERMISSION_REASON, POD,
     RESOURCE, RESTART_REASON, VOLUME_REASON, accept, accept_cluster_dns, report,
@@ -9,6 +10,7 @@ use crate::kubernetes::harmless::{
 use crate::kubernetes::{at, list, peek};
 use crate::model::{SECURITY_REASON, ZOOKEEPER_REASON};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::unread::Harmless;
 use crate::yaml::Node;
 
@@ -107,7 +109,12 @@ pub fn report_resource(resource: &Rc<Node>, remarks: &mut Remarks) {
         if let Some(annotation) = annotation.filter(|it| values.contains(&peek(it, ""))) {
             annotation.mark_read();
             let reason = "with this annotation, the real cluster may differ from the resource";
-            remarks.difference(&annotation.location(), name, reason);
+            remarks.difference(
+                rules::AMBIGUOUS.with(&facts_of(resource)),
+                &annotation.location(),
+                name,
+                reason,
+            );
         }
     }
     accept(resource, "apiVersion", &API_VERSIONS);
@@ -136,6 +143,6 @@ fn require(map: &Rc<Node>, path: &str, key: &str, remarks: &mut Remarks) {
     if peek(map, key).is_empty() && peek(map, "").is_empty() {
         at(map, key).into_iter().for_each(|value| value.mark_read());
         let reason = "has no value, although Strimzi needs one, so the real cluster may not start";
-        remarks.difference(&map.location(), format!("{path}.{key}"), reason);
+        remarks.difference(rules::MAY_NOT_START, &map.location(), format!("{path}.{key}"), reason);
     }
 }

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use crate::kubernetes::harmless::written;
 use crate::kubernetes::{at, list, peek, switch};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::yaml::Node;
 
 const PORTS: RangeInclusive<u16> = 9092..=u16::MAX;
@@ -41,14 +42,29 @@ pub fn check(kafka: &Rc<Node>, brokers: &[&str], remarks: &mut Remarks) {
         let subject = format!("the listener {}", peek(listener, "name"));
         let location = listener.location();
         if ["name", "port", "type", "tls"].iter().any(|key| peek(listener, key).contains(['$', '{'])) {
-            remarks.difference(&location, subject, "it has a placeholder, so it was not checked");
+            remarks.difference(
+                rules::UNCHECKED_LISTENER.about(peek(listener, "name")),
+                &location,
+                subject,
+                "it has a placeholder, so it was not checked",
+            );
         } else if let Some(problem) =
             identity_problem(listener, &listeners[..index]).or_else(|| type_problem(listener, brokers))
         {
-            remarks.defect(&location, subject, format!("{problem}, so Strimzi does not deploy the cluster"));
+            remarks.defect(
+                rules::BROKEN_LISTENER.about(peek(listener, "name")),
+                &location,
+                subject,
+                format!("{problem}, so Strimzi does not deploy the cluster"),
+            );
         } else if has_shared_address(listener, brokers) {
             let reason = "several brokers advertise one address, but clients are taken to reach each of them";
-            remarks.difference(&location, subject, reason);
+            remarks.difference(
+                rules::UNCHECKED_LISTENER.about(peek(listener, "name")),
+                &location,
+                subject,
+                reason,
+            );
         }
     }
 }

@@ -18,9 +18,10 @@ use super::{
     MAX_NODE_ID, MAX_REPLICAS, at, group, key, kind, list, number, peek, place, pod, settings,
     shares_namespace, text, title,
 };
+use crate::kubernetes::facts_of;
 use crate::model::{Inventory, Server, Setting, Spelling, Topic, Version, ZOOKEEPER_REASON};
 use crate::yaml::Node;
-use crate::{ImportError, image};
+use crate::{ImportError, image, rules};
 
 /// Prefixes of settings that the operator ignores in `spec.kafka.config`.
 const FORBIDDEN: [&str; 16] = [
@@ -83,7 +84,12 @@ pub fn read(
         && resources.iter().any(|it| kind(it) == "KafkaTopic")
     {
         let reason = "it has no topicOperator, but the KafkaTopics are taken to be created";
-        inventory.remarks.difference(&operators.location(), "spec.entityOperator", reason);
+        inventory.remarks.difference(
+            rules::ASSUMED_TOPIC,
+            &operators.location(),
+            "spec.entityOperator",
+            reason,
+        );
     }
 
     let settings = config(kafka, inventory)?;
@@ -110,7 +116,12 @@ fn belongs_to(resource: &Rc<Node>, kafka: &Rc<Node>, inventory: &mut Inventory) 
             inventory.remarks.harmless(&resource.location(), title(resource), reason);
         } else {
             let reason = format!("{reason}, unless a tool such as Kustomize sets that label");
-            inventory.remarks.difference(&resource.location(), title(resource), reason);
+            inventory.remarks.difference(
+                rules::UNREAD_RESOURCE.with(if kind(resource) == "KafkaTopic" { &[] } else { rules::NODES }),
+                &resource.location(),
+                title(resource),
+                reason,
+            );
         }
         return false;
     }
@@ -119,7 +130,12 @@ fn belongs_to(resource: &Rc<Node>, kafka: &Rc<Node>, inventory: &mut Inventory) 
     let is_watched = kind(resource) == "KafkaTopic" && peek(resource, "metadata.namespace") == watched;
     if !is_watched && !shares_namespace(resource, kafka) {
         let reason = "in another namespace than the Kafka, but taken to belong to it";
-        inventory.remarks.difference(&resource.location(), title(resource), reason);
+        inventory.remarks.difference(
+            rules::AMBIGUOUS.with(&facts_of(resource)),
+            &resource.location(),
+            title(resource),
+            reason,
+        );
     }
     true
 }
@@ -251,6 +267,7 @@ impl<'a> Cluster<'a> {
         let Some(count) = number(self.kafka, "spec.zookeeper.replicas", MAX_REPLICAS)? else { return Ok(()) };
         if peek(self.kafka, "apiVersion").ends_with("/v1") {
             doubt(
+                rules::MAY_NOT_START,
                 self.kafka,
                 "apiVersion",
                 "this version has no ZooKeeper, but is read like v1beta2",
@@ -280,7 +297,12 @@ impl<'a> Cluster<'a> {
             at(self.kafka, "metadata.annotations").and_then(|it| it.field("strimzi.io/node-pools"));
         if self.inventory.zookeepers > 0 && annotation.is_none_or(|it| it.text() != Some("enabled")) {
             let reason = "not enabled, but the node pools are taken to replace spec.kafka.replicas";
-            remarks.difference(&self.kafka.location(), "strimzi.io/node-pools", reason);
+            remarks.difference(
+                rules::UNREAD_NODES.with(rules::NODES),
+                &self.kafka.location(),
+                "strimzi.io/node-pools",
+                reason,
+            );
         }
     }
 
@@ -408,7 +430,12 @@ impl<'a> Cluster<'a> {
         if roles.contains("broker") {
             let reason =
                 format!("the files give {} no value, so a pod's rack is taken to be its zone", name.value);
-            self.inventory.remarks.difference(&resource.location(), title(resource), reason);
+            self.inventory.remarks.difference(
+                rules::ASSUMED_ZONES,
+                &resource.location(),
+                title(resource),
+                reason,
+            );
         }
         Ok(RackSource::Label(ZONE_LABELS[0]))
     }

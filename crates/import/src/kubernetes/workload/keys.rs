@@ -8,6 +8,7 @@ use crate::kubernetes::harmless::{
 };
 use crate::kubernetes::{kind, title};
 use crate::remark::Remarks;
+use crate::rules;
 use crate::unread::Harmless;
 use crate::yaml::Node;
 
@@ -76,7 +77,12 @@ pub fn report_workload(resource: &Rc<Node>, pod: &Rc<Node>, remarks: &mut Remark
         "DeploymentConfig" => &["apps.openshift.io/v1", "v1"],
         _ => {
             let reason = "this kind of workload is read like a StatefulSet, so the number of pods may differ";
-            remarks.difference(&resource.location(), title(resource), reason);
+            remarks.difference(
+                rules::UNREAD_NODES.with(rules::NODES),
+                &resource.location(),
+                title(resource),
+                reason,
+            );
             &["apps/v1", "batch/v1"]
         }
     };

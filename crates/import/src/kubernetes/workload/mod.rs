@@ -23,7 +23,7 @@ use crate::image::{Container, Image, Variable, Vendor};
 use crate::listeners::CHECKED_SETTINGS;
 use crate::model::{Inventory, Server, Setting, ZOOKEEPER_REASON};
 use crate::recognise::topics::{MANAGER, seems_to_create_topics};
-use crate::remark::RemarkKind;
+use crate::rules::{self, Rule};
 use crate::script::{WrittenFile, check_hook, check_removal};
 use crate::yaml::Node;
 use crate::{ImportError, Location, settings};
@@ -58,14 +58,12 @@ pub fn read_clients(workloads: &[Rc<Node>], resources: &[Rc<Node>], inventory: &
         };
         let (effect, reason) = match result {
             Ok(false) => continue,
-            Ok(true) if trial.servers.is_empty() => {
-                (RemarkKind::Harmless, "Strimzi does not use this ZooKeeper".to_owned())
-            }
+            Ok(true) if trial.servers.is_empty() => (None, "Strimzi does not use this ZooKeeper".to_owned()),
             Ok(true) => (
-                RemarkKind::Difference,
+                Some(rules::UNREAD_RESOURCE),
                 "runs Kafka beside Strimzi's cluster; import it by itself".to_owned(),
             ),
-            Err(error) => (RemarkKind::Difference, format!("not read: {}", error.message)),
+            Err(error) => (Some(rules::UNREAD_RESOURCE), format!("not read: {}", error.message)),
         };
         inventory.remarks.add(effect, &resource.location(), title(resource), reason);
     }
@@ -87,12 +85,18 @@ pub fn read(
 
     let Some(first) = inventory.servers.first() else { return Err(no_cluster(resources)) };
     // One address is usually a Service in front of the whole ensemble.
-    if let Some(connect) =
-        first.setting("zookeeper.connect").filter(|it| inventory.zookeepers == 0 && !it.value.contains(','))
+    if let Some(connect) = first
+        .setting("zookeeper.connect")
+        .filter(|it| inventory.zookeepers == 0 && !it.value.is_empty() && !it.value.contains(','))
     {
         let reason =
             format!("ZooKeeper is not in the files, so it is taken to have {ASSUMED_ZOOKEEPERS} servers");
-        inventory.remarks.difference(&connect.location, connect.written.clone(), reason);
+        inventory.remarks.difference(
+            rules::UNREAD_NODES.with(rules::CONTROLLERS),
+            &connect.location,
+            connect.written.clone(),
+            reason,
+        );
         inventory.zookeepers = ASSUMED_ZOOKEEPERS;
     }
     Ok(parts)
@@ -137,7 +141,7 @@ fn involves_kafka(
             let command = list(node, &format!("{hook}.exec.command"));
             check_hook(&command, hook, &read_mounted, &mut inventory.remarks);
             if let Some(error) = environment.missing.take().filter(|_| hook == "lifecycle.postStart") {
-                inventory.remarks.difference(&error.location, hook, error.message);
+                inventory.remarks.difference(rules::UNREAD_SCRIPT, &error.location, hook, error.message);
             }
         }
 
@@ -152,7 +156,7 @@ fn involves_kafka(
 }
 
 /// Decides by its names what it means to omit a workload whose images are unknown.
-fn judge_omitted(resource: &Rc<Node>, pod: &Rc<Node>) -> (RemarkKind, &'static str) {
+fn judge_omitted(resource: &Rc<Node>, pod: &Rc<Node>) -> (Option<Rule>, &'static str) {
     let containers = [list(pod, "initContainers"), list(pod, "containers")].concat();
     let has_image = |parts: &[&str]| {
         containers.iter().any(|it| parts.iter().any(|part| peek(it, "image").contains(part)))
@@ -162,11 +166,17 @@ fn judge_omitted(resource: &Rc<Node>, pod: &Rc<Node>) -> (RemarkKind, &'static s
         && (name.contains("topic") || seems_to_create_topics(name, &scalars(pod).join(" ")));
 
     if is_topic_job || containers.iter().any(|it| MANAGER.is_in(peek(it, "image"))) {
-        (RemarkKind::Difference, "may create topics with a program that is not known, so they are missing")
+        (
+            Some(rules::UNREAD_RESOURCE),
+            "may create topics with a program that is not known, so they are missing",
+        )
     } else if kind(resource) == "StatefulSet" && has_image(&["kafka", "{{"]) && !has_image(&CLIENT_IMAGES) {
-        (RemarkKind::Difference, "may run Kafka, but its image is not known, so it was omitted")
+        (
+            Some(rules::UNREAD_RESOURCE.with(rules::NODES)),
+            "may run Kafka, but its image is not known, so it was omitted",
+        )
     } else {
-        (RemarkKind::Harmless, "does not run Kafka, so it was omitted")
+        (None, "does not run Kafka, so it was omitted")
     }
 }
 
@@ -262,7 +272,12 @@ impl Workload<'_> {
         };
         if let Some(selector) = at(self.resource, "spec.selector").filter(|it| !pods.matches(Some(it))) {
             let reason = "does not match the labels of its pods, so Kubernetes refuses the workload unless a tool such as Kustomize sets them";
-            self.inventory.remarks.difference(&selector.location(), "spec.selector", reason);
+            self.inventory.remarks.difference(
+                rules::MAY_NOT_START,
+                &selector.location(),
+                "spec.selector",
+                reason,
+            );
         }
 
         // A single server has no peer.
@@ -329,11 +344,18 @@ impl Workload<'_> {
             }
             _ if is_init && words.is_empty() && !list(node, "volumeMounts").is_empty() => {
                 let reason = "its image decides what it writes to the volumes, which was not checked";
-                self.inventory.remarks.difference(&node.location(), "an init container", reason);
+                self.inventory.remarks.difference(
+                    rules::UNKNOWN_IMAGE.with_defaults().about(peek(node, "name")),
+                    &node.location(),
+                    "an init container",
+                    reason,
+                );
             }
             _ if is_init || container.changes_topics() => {
                 let script = container.run(Some(pod_name), files, self.inventory);
+                let only_fills_in = self.is_init_of_chart(node, &container);
                 for (path, file) in script.files {
+                    let file = if only_fills_in { file.without_unknown_edits() } else { file };
                     changes.written.extend(environment.volume_at(&path).zip(Some(file)));
                 }
                 for (path, location) in script.removed {
@@ -352,6 +374,31 @@ impl Workload<'_> {
             }
         }
         environment.missing.take().map_or(Ok(()), Err)
+    }
+
+    /// Returns true for the init container of Bitnami's chart, if it adds only ids, addresses, racks and passwords to
+    /// the settings of its ConfigMap. It does so with functions of its image, which cannot be followed.
+    fn is_init_of_chart(&mut self, node: &Rc<Node>, container: &Container<'_>) -> bool {
+        let has_no_secret_settings = |volume: &Rc<Node>| {
+            peek(volume, "name") == "kafka-secret-config" && at(volume, "emptyDir").is_some()
+        };
+        let is_of_chart = ["kafka-init", "prepare-config"].contains(&peek(node, "name"))
+            && list(self.pod, "volumes").iter().any(has_no_secret_settings);
+        if !is_of_chart {
+            return false;
+        }
+
+        let mounted = container.words.iter().filter_map(|word| (container.read_mounted)(word.trim())?.1.ok());
+        if mounted.chain(container.words.iter().cloned()).any(|script| script.contains("broker.rack")) {
+            let rule = rules::UNKNOWN_VALUE.with_setting("broker.rack");
+            self.inventory.remarks.difference(
+                rule,
+                &node.location(),
+                "broker.rack",
+                "known only at run time",
+            );
+        }
+        true
     }
 
     fn check_removals(
@@ -381,11 +428,21 @@ impl Workload<'_> {
         let remarks = &mut self.inventory.remarks;
         for Setting { value: name, location, .. } in environment.absent_config_maps() {
             let reason = "optional and not in the files, so it is taken not to exist";
-            remarks.difference(&location, format!("the ConfigMap {name}"), reason);
+            remarks.difference(
+                rules::UNREAD_SETTINGS.with_defaults().about(&name),
+                &location,
+                format!("the ConfigMap {name}"),
+                reason,
+            );
         }
         if vendor == Vendor::Unknown && container.words.is_empty() {
             for (name, location) in environment.unread_settings() {
-                remarks.difference(&location, name, "the image is not known, and may read this mounted file");
+                remarks.difference(
+                    rules::UNREAD_SETTINGS.with(rules::SETTINGS),
+                    &location,
+                    name,
+                    "the image is not known, and may read this mounted file",
+                );
             }
         }
 
@@ -405,7 +462,7 @@ impl Workload<'_> {
             .filter(|_| is_exposed && passes_on_port(container, environment.pod_name))
         {
             let reason = "gives later pods the variable KAFKA_PORT, with which Confluent's image exits; set enableServiceLinks: false";
-            remarks.difference(&service.location(), title(service), reason);
+            remarks.difference(rules::MAY_NOT_START, &service.location(), title(service), reason);
         }
     }
 
@@ -420,7 +477,12 @@ impl Workload<'_> {
             || list(self.pod, "volumes").iter().any(|volume| at(volume, "configMap").is_some());
         if self.replicas > 1 && !may_list_servers {
             let reason = "no list of servers was found, but its pods are taken to form one ensemble";
-            remarks.difference(&node.location(), title(self.resource), reason);
+            remarks.difference(
+                rules::MAY_NOT_START.about(title(self.resource)),
+                &node.location(),
+                title(self.resource),
+                reason,
+            );
         }
 
         self.inventory.zookeepers += 1;
@@ -440,9 +502,9 @@ impl Workload<'_> {
         for (Setting { value: name, location, .. }, may_decide) in environment.secrets() {
             // The id may be among its variables.
             server.cluster_id = None;
-            let kind = if may_decide { RemarkKind::Difference } else { RemarkKind::Harmless };
+            let rule = may_decide.then(|| rules::UNREAD_SETTINGS.with_defaults().about(&name));
             self.inventory.remarks.add(
-                kind,
+                rule,
                 &location,
                 format!("the Secret {name}"),
                 "its variables are not read".to_owned(),

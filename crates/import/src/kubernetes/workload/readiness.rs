@@ -8,6 +8,7 @@ use std::rc::Rc;
 use super::Workload;
 use crate::kubernetes::{at, kind, list, peek, scalars, title};
 use crate::model::Server;
+use crate::rules;
 use crate::yaml::Node;
 
 /// Earlier brokers accept connections before they serve them.
@@ -40,7 +41,7 @@ impl Workload<'_> {
                 let reason = format!(
                     "it needs a quorum, which needs ready pods, so the cluster may never start; set {remedy}"
                 );
-                self.inventory.remarks.difference(&probe.location(), key, reason);
+                self.inventory.remarks.difference(rules::MAY_NOT_START, &probe.location(), key, reason);
             }
         }
     }

@@ -9,6 +9,7 @@ use crate::files;
 use crate::kubernetes::environment::Environment;
 use crate::kubernetes::{at, key, kind, list, peek};
 use crate::model::{Server, Setting};
+use crate::rules;
 use crate::yaml::Node;
 
 impl Workload<'_> {
@@ -17,7 +18,12 @@ impl Workload<'_> {
             let Some(place) = self.ephemeral_place(&dir, environment) else { continue };
             if dir.contains('$') {
                 let reason = "known only at run time, so it is taken to be on a persistent volume";
-                self.inventory.remarks.difference(&place.location, "the log directory", reason);
+                self.inventory.remarks.difference(
+                    rules::ASSUMED_STORAGE,
+                    &place.location,
+                    "the log directory",
+                    reason,
+                );
                 continue;
             }
             server.is_ephemeral = true;
@@ -28,7 +34,7 @@ impl Workload<'_> {
             && self.ephemeral_place(&dir.value, environment).is_some()
         {
             let reason = "not on a persistent volume, but taken to outlast the pod like the other logs";
-            self.inventory.remarks.difference(&dir.location, &dir.written, reason);
+            self.inventory.remarks.difference(rules::ASSUMED_STORAGE, &dir.location, &dir.written, reason);
         }
     }
 
@@ -65,7 +71,7 @@ impl Workload<'_> {
             Some(_) => return None,
         };
         let reason = format!("{problem}, but each server is taken to have a disk of its own that lasts");
-        self.inventory.remarks.difference(&mount.location(), subject, reason);
+        self.inventory.remarks.difference(rules::ASSUMED_STORAGE, &mount.location(), subject, reason);
         None
     }
 

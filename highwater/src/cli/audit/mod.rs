@@ -1,5 +1,7 @@
 //! `highwater audit`: what a cluster loses, and how long it is down, when one of its parts fails.
 
+mod accepted;
+
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -10,7 +12,10 @@ use scenario::origin::{Item, ScenarioOrigins};
 use scenario::text::{quote_argument, quote_path};
 use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
-use search::audit::{Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results, Sample};
+use search::audit::{
+    AcceptedEntries, Audit, AuditError, AuditVerdict, Diagnosis, Fault, Measurement, Origins, Probe, Results,
+    Sample,
+};
 use search::sweep::pool::{self, StopReason};
 use search::sweep::seeds::SeedSet;
 use sim::runner::{self, Outcome, RunOptions};
@@ -55,7 +60,7 @@ pub struct AuditArgs {
     /// use none; may be repeated
     #[arg(long, value_name = "FAULT,…", alias = "without")]
     pub skip: Vec<String>,
-    /// Exit with 7 instead of 0 after a conditional pass, whose cluster differs from the real one
+    /// Exit with 7 instead of 0 after a conditional pass, which has differences that highwater-accepted.json does not list
     #[arg(long)]
     pub strict: bool,
     /// Run only this fault with the first seed, and show the run
@@ -100,7 +105,8 @@ pub fn audit(args: &AuditArgs) -> u8 {
             return replay(args, &sample, find_fault(&sample.audit, name)?);
         }
         let own = ScenarioOrigins::new(&input.scenario.file);
-        run(args, sample, &input.path, &|item: &Item| {
+        let accepted = accepted::read(args, input.found_as.as_deref(), &sample.audit.scenario)?;
+        run(args, sample, &accepted, &input.path, &|item: &Item| {
             input.origins.as_ref().map_or_else(|| own.of(item), |origins| origins.of(item))
         })
     });
@@ -117,16 +123,17 @@ struct AuditInput {
     path: PathBuf,
     /// The places in the user's files, if they were imported.
     origins: Option<::import::Origins>,
-    /// What `--cluster` needs before the name of a cluster within these files.
-    cluster_prefix: String,
+    /// The name of the cluster within a folder, if it was found in one.
+    found_as: Option<String>,
 }
 
 /// Returns the files that no report may replace: the inputs, and whatever may be one within a folder.
 fn protected_files(args: &AuditArgs) -> Vec<&Path> {
     let may_be_input = |path: &&PathBuf| {
-        import::has_folder(&args.files)
-            && path.is_file()
-            && ::import::Folder::needs(&files::portable_name(path))
+        path.ends_with(accepted::FILE_NAME)
+            || import::has_folder(&args.files)
+                && path.is_file()
+                && ::import::Folder::needs(&files::portable_name(path))
     };
     let reports = args.reports.ci.junit.iter().chain(&args.reports.ci.sarif);
     args.files.iter().chain(reports.filter(may_be_input)).map(PathBuf::as_path).collect()
@@ -147,7 +154,7 @@ fn prepare(args: &AuditArgs) -> Result<(Audit, AuditInput), String> {
     let mut audit =
         Audit::new(&input.scenario.file, variant, &overrides, probes, args.max_outage).map_err(|error| {
             match error {
-                AuditError::SeveralClusters(_) if input.origins.is_some() => several_quorums(&input),
+                AuditError::SeveralClusters(_) if input.origins.is_some() => several_quorums(args, &input),
                 error => error.to_string(),
             }
         })?;
@@ -180,9 +187,10 @@ fn overrides(edits: &Edits, input: &Input, variant: Option<&str>) -> Result<Vec<
     Ok([with_mutants, edits.overrides.clone()].concat())
 }
 
-fn several_quorums(input: &AuditInput) -> String {
-    let [first, second] =
-        ["dc1", "dc2"].map(|name| quote_argument(&format!("{}{name}", input.cluster_prefix)).to_string());
+fn several_quorums(args: &AuditArgs, input: &AuditInput) -> String {
+    let chosen = input.found_as.as_ref().filter(|_| args.cluster.is_some());
+    let prefix = chosen.map_or(String::new(), |name| format!("{name}:"));
+    let [first, second] = ["dc1", "dc2"].map(|name| quote_argument(&format!("{prefix}{name}")).to_string());
     format!(
         "error: {}: an audit takes one cluster, but these servers name different controllers or ZooKeepers\n  \
          = help: choose --cluster {first} for the first cluster, --cluster {second} for the second, and so on",
@@ -198,17 +206,16 @@ fn skipped_probes(args: &AuditArgs) -> Vec<Probe> {
 /// Loads a scenario, or imports a folder or other files.
 fn read(args: &AuditArgs) -> Result<AuditInput, String> {
     let cluster = args.cluster.as_deref();
-    let parse = |path: PathBuf, imported: ::import::Imported, cluster_prefix: String| {
+    let parse = |path: PathBuf, imported: ::import::Imported, found_as: Option<String>| {
         let file = imported.file.loaded_from(&path);
         let scenario = Input::of_scenario(&path, file).map_err(|error| error.message)?;
-        Ok(AuditInput { scenario, path, origins: Some(imported.origins), cluster_prefix })
+        Ok(AuditInput { scenario, path, origins: Some(imported.origins), found_as })
     };
 
     if import::has_folder(&args.files) {
         let found = import::folder::import("audit", &args.files, &[], cluster)?;
         found.summary.iter().filter(|_| !args.reports.verbosity.quiet).for_each(|line| out::eprintln(line));
-        let prefix = cluster.map_or(String::new(), |_| format!("{}:", found.name));
-        return parse(PathBuf::from(&found.files[0]), found.imported, prefix);
+        return parse(PathBuf::from(&found.files[0]), found.imported, Some(found.name));
     }
 
     let path = args.files[0].clone();
@@ -217,14 +224,14 @@ fn read(args: &AuditArgs) -> Result<AuditInput, String> {
         && (path.extension().map_or(!path.exists(), |extension| extension == "json")
             || matches!(FileKind::of_path(&path), FileKind::Scenario | FileKind::Record));
     if !is_scenario {
-        return parse(path, import::import_files(&args.files, &[], cluster)?, String::new());
+        return parse(path, import::import_files(&args.files, &[], cluster)?, None);
     }
     let scenario = Input::plain(&path)?;
     match cluster {
         Some(_) => {
             Err("error: --cluster: a scenario is audited as a whole\n  = help: remove the option".to_owned())
         }
-        None => Ok(AuditInput { scenario, path, origins: None, cluster_prefix: String::new() }),
+        None => Ok(AuditInput { scenario, path, origins: None, found_as: None }),
     }
 }
 
@@ -318,7 +325,13 @@ fn explained_run(
     Ok((scenario, measured, outcome))
 }
 
-fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> Result<u8, String> {
+fn run(
+    args: &AuditArgs,
+    sample: Sample,
+    accepted: &AcceptedEntries,
+    path: &Path,
+    origins: Origins<'_>,
+) -> Result<u8, String> {
     let audit = sample.audit.clone();
     let simulated = sample.size();
     let planned = run_count(args, sample.faults().len());
@@ -327,7 +340,7 @@ fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> R
 
     let elapsed = runner::stopwatch();
     let (results, ended) = run_faults(args, sample, "runs", jobs, args.seeds.budget)?;
-    let mut diagnosis = Diagnosis::new(&audit, results, origins);
+    let mut diagnosis = Diagnosis::new(&audit, results, origins, accepted);
     let time_left = args.seeds.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
@@ -339,6 +352,7 @@ fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> R
     let summary = Summary {
         audit: &audit,
         diagnosis: &diagnosis,
+        accepted,
         command: command(args, &audit),
         planned,
         simulated,
@@ -358,12 +372,12 @@ fn run(args: &AuditArgs, sample: Sample, path: &Path, origins: Origins<'_>) -> R
         }
     }
     args.reports.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.reports.json)?;
-    Ok(match diagnosis.verdict() {
+    Ok(match summary.outcome() {
         _ if ended == StopReason::Interrupted => INTERRUPTED,
-        Verdict::Pass if diagnosis.results.runs < planned || args.strict && summary.is_conditional() => {
-            UNFINISHED
-        }
-        verdict => verdict.exit_code(),
+        AuditVerdict::Fail(verdict) => verdict.exit_code(),
+        AuditVerdict::Incomplete => UNFINISHED,
+        AuditVerdict::Conditional if args.strict => UNFINISHED,
+        AuditVerdict::Conditional | AuditVerdict::Pass => 0,
     })
 }
 
