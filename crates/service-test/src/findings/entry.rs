@@ -4,6 +4,7 @@ use std::path::Path;
 
 use scenario::Checker;
 use search::accepted_file::{self, EntryOwner, EntryPlace};
+use search::sweep::failure_id::covers_mistake;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -42,7 +43,7 @@ impl Entry {
     pub fn matches(&self, finding: &Finding) -> bool {
         let libraries = finding.libraries.join("\n").to_lowercase();
         self.finding == finding.name
-            && self.mistake.as_ref().is_none_or(|mistake| finding.mistake.as_ref() == Some(mistake))
+            && covers_mistake(self.mistake.as_deref(), finding.mistake.as_deref())
             && self.diagnosis.iter().all(|pattern| finding.diagnoses.iter().any(|it| pattern.matches(it)))
             && self.is_tried_by(&finding.faults)
             && (self.library.is_empty()

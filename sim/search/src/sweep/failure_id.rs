@@ -89,16 +89,22 @@ impl FailureId {
     /// Returns true if a later run, which has the failures `found`, reproduces this stored one. It need not decide that
     /// run's verdict: a new checker may report the same event first.
     pub fn is_among(&self, found: &[FailureId]) -> bool {
-        found.iter().any(|found| self == found || *self == found.without_mistake())
+        found.iter().any(|found| self.covers(found))
     }
 
-    /// A failure that was stored without a mistake is reproduced with any.
-    fn without_mistake(&self) -> FailureId {
-        let mut general = self.clone();
-        if let FailureId::Violation { mistake, .. } = &mut general {
-            *mistake = None;
+    fn covers(&self, found: &FailureId) -> bool {
+        use FailureId::Violation;
+        match (self, found) {
+            (
+                Violation { checker, exemption, mistake },
+                Violation { checker: found_checker, exemption: found_exemption, mistake: found_mistake },
+            ) => {
+                checker == found_checker
+                    && exemption == found_exemption
+                    && covers_mistake(mistake.as_deref(), found_mistake.as_deref())
+            }
+            _ => self == found,
         }
-        general
     }
 
     fn deciding(outcome: &Outcome) -> Option<FailureId> {
@@ -158,6 +164,12 @@ pub fn mistake_name(detail: &Detail) -> Option<String> {
     Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
 }
 
+/// Returns true if the mistake in a user's file stands for the one that a run has found. A file without a mistake stands
+/// for any, and a name also stands for those that were split off from it.
+pub fn covers_mistake(stored: Option<&str>, found: Option<&str>) -> bool {
+    stored.is_none() || stored == found || (stored, found) == (Some("failure-ignored"), Some("parked"))
+}
+
 /// Completes "The run failed with".
 impl Display for FailureId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -202,6 +214,12 @@ mod tests {
     fn an_allowed_loss_does_not_reproduce_a_broken_guarantee() {
         assert!(!loss(None, None).is_among(&[loss(Some("AcksOne"), None)]));
         assert!(loss(None, None).is_among(&[FailureId::IdleClient, loss(None, None)]));
+    }
+
+    #[test]
+    fn a_stored_mistake_covers_one_that_was_split_off() {
+        assert!(loss(None, Some("failure-ignored")).is_among(&[loss(None, Some("parked"))]));
+        assert!(!loss(None, Some("parked")).is_among(&[loss(None, Some("failure-ignored"))]));
     }
 
     #[test]
