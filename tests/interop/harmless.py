@@ -1,9 +1,9 @@
-"""Ten changes of an example service that must not change the verdict of its gate."""
+"""Changes of an example service or of its input that must not change the verdict of its gate."""
 
 import pathlib
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True)
@@ -60,6 +60,8 @@ class Service:
     arguments: list[str]
     folder_name: str
     env: dict[str, str]
+    # The new name of each topic, for all files of the folder.
+    topics: dict[str, str] = field(default_factory=dict)
 
     @property
     def language(self) -> Language:
@@ -86,6 +88,12 @@ class Service:
         if self.path.suffix == ".java":
             self.text = name.sub(new, self.text)
 
+    def with_new_topics(self, text: str) -> str:
+        """Replaces the names in strings and options. A table can have the name of a topic, and keeps it."""
+        for old, new in self.topics.items():
+            text = re.sub(rf"""(^|["']|--from |--to |--dead-letters ){old}(?=-dlt|["'\s]|$)""", rf"\g<1>{new}", text)
+        return text
+
 
 def log(service: Service, pattern: str, statement: str, text: str = "got an order") -> None:
     service.insert(pattern, statement.replace("TEXT", text))
@@ -103,6 +111,22 @@ def extend_path(service: Service, entry: str) -> None:
     service.env["PATH"] = f"{entry}:{service.env['PATH']}"
 
 
+def add_options(service: Service, *options: str) -> None:
+    service.arguments[:0] = options
+
+
+def set_key(service: Service, template: str) -> None:
+    """The inputs of the outbox are HTTP requests, which have no key."""
+    if "http.server" not in service.text:
+        add_options(service, "--key", template)
+
+
+def rename_topics(service: Service) -> None:
+    service.topics = {"orders": "shop.purchases.v2", "invoices": "Bills_EU", "order-events": "audit"}
+    service.text = service.with_new_topics(service.text)
+    service.arguments = [service.with_new_topics(word) for word in service.arguments]
+
+
 CHANGES: dict[str, Callable[[Service], None]] = {
     "a log line at the start": lambda it: log(it, it.language.start, it.language.stdout, "starting"),
     "a log line for each input": lambda it: log(it, it.language.each_input, it.language.stdout),
@@ -114,4 +138,13 @@ CHANGES: dict[str, Callable[[Service], None]] = {
     "a much longer PATH": lambda it: extend_path(it, ":".join(f"/opt/tool-{number}/bin" for number in range(200))),
     "a delay at the start": lambda it: delay(it, it.language.start, 300),
     "a delay for each input": lambda it: delay(it, it.language.each_input, 3),
+}
+
+# After these, the gate must find a bug by itself, without a saved failure.
+OTHER_INPUTS: dict[str, Callable[[Service], None]] = {
+    "one key": lambda it: set_key(it, "east"),
+    "a key for each input": lambda it: set_key(it, "{uuid}"),
+    "other names of topics": rename_topics,
+    "two partitions": lambda it: add_options(it, "--partitions", "2"),
+    "seven partitions": lambda it: add_options(it, "--partitions", "7"),
 }
