@@ -137,6 +137,7 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
 
     let earlier_caveats = inventory.remarks.caveats;
     let first_remark = inventory.remarks.list.len();
+    let first_topic = inventory.topics.len();
     let mut interpreter = Interpreter {
         host,
         read_mounted,
@@ -182,7 +183,7 @@ pub fn run(invocation: Invocation<'_>, inventory: &mut Inventory) -> Script {
     if interpreter.has_unread_variables || !interpreter.doubts.is_empty() {
         // The values with which it has created its topics may be wrong.
         let Inventory { remarks, topics, .. } = &mut *interpreter.inventory;
-        let own = &topics[interpreter.first_topic..];
+        let own = &topics[first_topic..];
         remarks.amend(first_remark, |rule| {
             if rule.name == rules::UNREAD_SCRIPT.name { rule.with_topics(own) } else { rule }
         });
