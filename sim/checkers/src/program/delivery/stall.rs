@@ -231,6 +231,11 @@ impl Case<'_> {
             let abort = transaction.and_then(|transaction| transaction.abort_requested);
             facts.extend(abort.map(|at| format!(" It aborted that transaction at {}.", self.time(at))));
         }
+        // The requests to Kafka would only cast suspicion on the library.
+        if self.shared.incidents.hung_call(self.journal).is_some() {
+            return Mistake::Unknown.because(facts);
+        }
+
         let owner = partition.owners.last().copied().or(partition.last_request).map(|act| act.run);
         // The instance may have been restarted without getting the partition back.
         let latest = owner.and_then(|run| self.journal.latest.get(self.who(run)));
