@@ -192,7 +192,7 @@ impl FaultKind {
             _ => {
                 let lacks =
                     rows_of(self).filter(|row| setup.allows(row)).map(|row| setup.option_for(row.class));
-                let first = lacks.collect::<Option<Vec<_>>>()?[0];
+                let first = *lacks.collect::<Option<Vec<_>>>()?.first()?;
                 Some(if self == LongOutage {
                     "--to TOPIC, --with DEPENDENCY or --stub HOST:PORT"
                 } else {
