@@ -167,6 +167,22 @@ def test_an_interrupted_gate_is_no_pass_in_its_reports(binary: pathlib.Path, tmp
     assert [failure.get("type") for failure in report.iter("failure")] == ["unfinished"]
 
 
+def test_an_interrupted_gate_counts_its_finished_runs(binary: pathlib.Path, tmp_path: pathlib.Path) -> None:
+    # These faults have a run each, and neither restarts the program. So the third start is that of the second one.
+    starts = tmp_path / "starts"
+    service = SERVICE.replace("FAILED", "os._exit(1)").replace("END", CORRECT)
+    (tmp_path / "billing.py").write_text(f"print(file=open({str(starts)!r}, 'a'), flush=True)\n{service}")
+    command = [str(binary), *shlex.split(f"test {OPTIONS} --faults lost-ack,idle-input --"), sys.executable, "billing.py"]
+
+    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:
+        while process.poll() is None and not (starts.exists() and starts.stat().st_size > 2):
+            time.sleep(0.002)
+        process.terminate()
+        output, _ = process.communicate()
+
+    assert process.returncode == 130 and "tried 1 of 2 kinds" in output, output
+
+
 def test_a_slow_program_is_advised_to_lower_the_rate(highwater: Highwater, tmp_path: pathlib.Path) -> None:
     service = SERVICE.replace("FAILED", "os._exit(1)").replace("END", f"time.sleep(8); {CORRECT}")
     (tmp_path / "billing.py").write_text(service.replace("consume(100,", "consume(1,"))
