@@ -9,6 +9,9 @@ use crate::files;
 use crate::recognise::{at, text};
 use crate::yaml::Node;
 
+/// The command for an Application of Argo CD whose name is generated.
+pub const OF_ANY_APPLICATION: &str = "argocd app manifests APPLICATION";
+
 /// Returns the command for values of Bitnami's chart, whose version the user must fill in.
 pub fn of_values(values: &[&str]) -> String {
     format!(
@@ -48,7 +51,7 @@ pub fn of_deployer(resource: &Rc<Node>) -> String {
     let target = given("spec.targetNamespace");
     match text(resource, "kind") {
         "Application" => format!("argocd app manifests {}", path(name)),
-        "ApplicationSet" => "argocd app manifests APPLICATION".to_owned(),
+        "ApplicationSet" => OF_ANY_APPLICATION.to_owned(),
         "HelmRelease" => {
             let default = target.map_or(name.to_owned(), |target| format!("{target}-{name}"));
             of_release(

@@ -33,8 +33,8 @@ pub struct Candidate<'a> {
     pub folder: String,
     /// The files that belong to it. The first defines the cluster.
     pub files: Vec<String>,
-    /// The script that installs its chart.
-    pub installer: Option<String>,
+    /// The scripts that install its chart, and whose options have been judged.
+    pub installers: Vec<String>,
     /// The reason why it cannot be imported, if that is known beforehand.
     pub refusal: Option<ImportError>,
 }
@@ -54,7 +54,7 @@ impl<'a> Candidate<'a> {
             inputs: Inputs::default(),
             folder: files::parent(file).to_owned(),
             files: vec![file.to_owned()],
-            installer: None,
+            installers: Vec::new(),
             refusal: None,
         }
     }

@@ -83,7 +83,8 @@ fn follow_commands(folder: &Folder, commands: &[HelmCommand], candidate: &mut Ca
             reason,
         );
     }
-    candidate.installer = Some(best.location.file.clone());
+    let judged = own.iter().filter(|it| !it.sets_values()).chain([best]);
+    candidate.installers = judged.map(|it| it.location.file.clone()).collect();
 }
 
 /// Returns the folders that have a copy of Bitnami's chart.

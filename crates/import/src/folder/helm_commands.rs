@@ -9,11 +9,12 @@ use scenario::text::quote_argument;
 use super::contents::File;
 use super::{Folder, paths};
 use crate::recognise::signs::{self, Sign};
-use crate::recognise::{Syntax, at, items, text};
+use crate::recognise::{Content, Syntax, at, items, text};
 use crate::{Location, files, rendering};
 
 static INSTALL: Sign = Sign::new(r"^[^#\n]*\bhelm .*\b(install|upgrade)\b");
 static SECRET: Sign = Sign::new(r"(?i)pass|secret|token|jaas|key|cred|://.*@");
+static IMAGE_OF_SUBCHART: Sign = Sign::new(r"\A\w+\.image\.[^,]*\z");
 static PLAIN_WORD: Sign = Sign::new(r"\A[\w./:=~^-]+\z");
 /// A word in which the user's shell can do no more than fill in variables.
 static WITH_VARIABLES: Sign = Sign::new(r"\A([\w./:=,-]|\$\w+|\$\{\w+\})+\z");
@@ -101,7 +102,8 @@ impl HelmCommand {
 
     /// Returns true if an option such as `--set` may change the cluster.
     pub fn sets_values(&self) -> bool {
-        self.options.iter().any(|(option, value)| signs::SET_VALUE.is_in(format!("{option} {value}")))
+        let mut others = self.options.iter().filter(|(_, value)| !IMAGE_OF_SUBCHART.is_in(value));
+        others.any(|(option, value)| signs::SET_VALUE.is_in(format!("{option} {value}")))
     }
 
     /// Returns the same command as `helm template`, without its secrets.
@@ -176,6 +178,18 @@ pub fn of_environments(folder: &Folder, chart: &str) -> Vec<String> {
     all.extend(environments.map(|file| rendering::of_chart(chart, &[&file.name])));
     if all.is_empty() {
         all.push(rendering::of_chart(chart, &[]));
+    }
+
+    // An Application that is a template itself may pass further values, without which Helm fails.
+    let is_template =
+        |file: &File| file.text.contains("argoproj.io") && matches!(file.content(), Content::Unsupported(_));
+    let names_chart = |line: &str| {
+        line.trim()
+            .strip_prefix("path:")
+            .is_some_and(|path| path.trim().trim_matches(['"', '\'']) == folder.short_name(chart))
+    };
+    if folder.all().any(|file| is_template(file) && file.text.lines().any(names_chart)) {
+        all.insert(0, rendering::OF_ANY_APPLICATION.to_owned());
     }
     all.dedup();
     all

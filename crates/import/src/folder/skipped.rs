@@ -142,18 +142,22 @@ pub fn add_differences(
         let companions = report_companions(folder, chosen, &taken_files, remarks);
         taken_files.extend(companions);
     }
-    for stray in strays(folder).into_iter().filter(|stray| stray.reaches(chosen)) {
+    for mut stray in strays(folder).into_iter().filter(|stray| stray.reaches(chosen)) {
         let is_taken = match stray.resource {
             Some(it) if kind(it).starts_with("Kafka") && kafkas.contains(cluster_label(it)) => true,
             Some(resource) => taken_resources.contains(&resource.location()),
             // The values that this script passes have been judged already.
-            None if stray.reach == Reach::Charts && chosen.installer.as_ref() == Some(&stray.file.name) => {
-                true
-            }
+            None if stray.reach == Reach::Charts && chosen.installers.contains(&stray.file.name) => true,
             None => taken_files.contains(&stray.file.name),
         };
         if is_taken || others.iter().any(|other| stray.is_rather_of(other, chosen)) {
             continue;
+        }
+        if let Some(render) = chosen.inputs.render.as_ref().filter(|_| stray.resource.is_some()) {
+            stray.reason += &format!(
+                "; to read it with the chart, run `{}`",
+                rendering::audit(render, &[&stray.file.name])
+            );
         }
         let subject = stray.resource.map_or(files::name(&stray.file.name).to_owned(), title);
         remarks.difference(stray.rule, &Location::line(&stray.file.name, stray.line), subject, stray.reason);

@@ -80,12 +80,8 @@ fn by_arn<'a>(
     // Each change of the settings makes a new revision, which a cluster with a fixed number does not get.
     if let Some(revision) = revision.filter(|revision| revision.text() != Ok(symbol)) {
         let reason = "not the configuration's latest_revision, so the cluster may have older settings";
-        remarks.difference(
-            rules::UNREAD_SETTINGS.with(rules::SETTINGS),
-            revision.location(),
-            revision_path,
-            reason,
-        );
+        // The findings are true of the configuration as it is written, whichever revision runs today.
+        remarks.difference(rules::UNREAD_SETTINGS, revision.location(), revision_path, reason);
     }
 
     let arguments = Arguments::new(cluster.evaluator, (*resource).clone());

@@ -249,7 +249,9 @@ fn find_fault<'a>(audit: &'a Audit, name: &str) -> Result<&'a Fault, String> {
 /// Returns the command line with the options that change a run, and without secrets.
 fn command(args: &AuditArgs, audit: &Audit) -> String {
     let mut words = vec!["highwater audit".to_owned()];
-    words.extend(args.files.iter().map(|path| quote_path(path)));
+    words.extend(
+        args.files.iter().map(|path| if path == Path::new("-") { "-".to_owned() } else { quote_path(path) }),
+    );
     words.extend(args.cluster.iter().map(|name| format!("--cluster {}", quote_argument(name))));
     words.extend(args.edits.variant.iter().map(|name| format!("--variant {}", quote_argument(name))));
     let overrides = args.edits.overrides.iter().map(|set| audit.scenario.secrets.hide(set));
