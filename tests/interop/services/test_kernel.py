@@ -53,3 +53,26 @@ def test_a_difference_only_warns(highwater: Highwater, tmp_path: Path, call: str
     assert simulated == [f"probe_call: {result}"]
     assert "warning" in report.lower()
     assert warning in report
+
+
+# Executes a command with a seccomp filter under which ptrace (101) fails with ENOSYS, as it does in QEMU.
+WITHOUT_PTRACE = """
+import ctypes, errno, os, struct, sys
+LOAD, JUMP_IF_EQUAL, RETURN, ERRNO, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+SET_NO_NEW_PRIVS, SET_SECCOMP, MODE_FILTER = 38, 22, 2
+rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, 101), (RETURN, 0, 0, ERRNO | errno.ENOSYS), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SET_SECCOMP, MODE_FILTER, struct.pack("HP", len(rules), ctypes.addressof(code))) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""
+
+
+def test_the_error_without_ptrace_names_emulated_containers(binary: Path, tmp_path: Path) -> None:
+    command = [sys.executable, "-c", WITHOUT_PTRACE, str(binary), "test", "--from", "a", "--to", "b", "--", "true"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=60)
+
+    error = " ".join(done.stderr.split())
+    assert done.returncode == 2, done.stdout + done.stderr
+    assert "default seccomp profile is enough, but an emulated amd64 container" in error
