@@ -78,6 +78,10 @@ fn quorum(server: &Server, network: Option<&dyn Network>) -> BTreeSet<String> {
 
 /// Adds a topic to the cluster at whose address it is created.
 fn add_topic(topic: Topic, clusters: &mut [Members], inventory: &mut Inventory) {
+    if let [only] = clusters {
+        return only.topics.push(topic);
+    }
+
     let address = topic.created_at.split(',').next().unwrap_or_default();
     let host = address.split(':').next().unwrap_or_default();
     let is_there = |server: &Server| {
@@ -86,7 +90,7 @@ fn add_topic(topic: Topic, clusters: &mut [Members], inventory: &mut Inventory) 
             || server.value("zookeeper.connect") == Some(&topic.created_at)
     };
     let found = clusters.iter().position(|cluster| cluster.servers.iter().any(is_there));
-    if found.is_none() && clusters.len() > 1 {
+    if found.is_none() {
         let reason =
             "no server has the address at which this topic is created, so it is in the first cluster";
         inventory.remarks.difference(

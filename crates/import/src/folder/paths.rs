@@ -23,7 +23,7 @@ pub fn likeness(a: &str, b: &str) -> isize {
 /// Returns true if only `other` shares a word with a file's name, as `kafka-dev.yaml` does with `topics-dev.yaml`.
 pub fn is_named_for(path: &str, other: &str, own: &str) -> bool {
     let shared = |cluster: &str| words(path).intersection(&words(cluster)).count();
-    shared(other) > shared(own)
+    other != own && shared(other) > shared(own)
 }
 
 fn words(path: &str) -> BTreeSet<&str> {

@@ -1,5 +1,7 @@
 //! The changes that remedies consist of. Nothing else modifies a scenario for a remedy.
 
+use std::collections::BTreeMap;
+
 use broker_core::config::{node_key, topic_key};
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::config::ClientKind::{Consumer, Producer};
@@ -315,10 +317,13 @@ fn reassign(scenario: &mut Scenario, name: &str, count: usize) -> Option<Applied
     let mut has_changed = count > old;
     if let Some(topic) = scenario.topics.iter_mut().find(|it| it.name == name) {
         topic.replication_factor = topic.replication_factor.max(count as i16);
+        let mut known = BTreeMap::new();
         for ids in topic.assignment.iter_mut().flatten() {
-            let spread = spread(&scenario.cluster, ids, count.max(ids.len()));
-            has_changed |= spread != *ids;
-            *ids = spread;
+            let spread = known
+                .entry(ids.clone())
+                .or_insert_with(|| spread(&scenario.cluster, ids, count.max(ids.len())));
+            has_changed |= spread != ids;
+            ids.clone_from(spread);
         }
     } else if has_changed {
         Scope::Nodes.set(replication_setting(name)?, count).apply(scenario);
