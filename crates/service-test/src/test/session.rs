@@ -293,7 +293,11 @@ impl<'a> Session<'a> {
         let accepted = accepted.map(|entries| AcceptedRun {
             entries,
             reason: line.reason.lines().next().unwrap_or_default().to_owned(),
-            faults: run.describe_faults(),
+            faults: if has_exited_at_tombstone(run) {
+                run.episodes[0].describe()
+            } else {
+                run.describe_faults()
+            },
         });
         line.reason.extend(advice(run).iter().map(|advice| format!("\n{advice}")));
 
