@@ -294,7 +294,9 @@ impl Summary<'_> {
         text.extend(self.lines().iter().map(|line| hanging("", line)));
         text.extend(self.ledger().map(|line| hanging("", &line)));
         let seeds = match totals.runs {
-            runs if runs < self.info.planned => format!("{runs} of {} seeds", self.info.planned),
+            runs if runs < self.info.planned && !self.is_gate => {
+                format!("{runs} of {} seeds", self.info.planned)
+            }
             _ => counted(self.results.runs(), self.unit()),
         };
         let seconds = totals.virtual_ms / 1000;
