@@ -20,6 +20,8 @@ pub struct Fault {
     pub outcome: Outcome,
     pub extent: Extent,
     pub ending: Ending,
+    /// True if the program has just fetched a batch with several inputs of each key.
+    pub in_batch: bool,
     /// The number of requests that pass first.
     pub skip: u32,
     /// The wait for the first request in seconds, unless the target or the rhythm of the program needs more.
@@ -41,13 +43,14 @@ pub enum Extent {
     UntilGivenUp,
 }
 
-/// The signal that the program gets just before a fault ends. Saved failures have the names of these variants.
+/// An event that meets the program just before a fault ends. Saved failures have the names of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     None,
     Kill,
     Stop,
+    Rebalance,
 }
 
 impl Fault {
@@ -59,6 +62,7 @@ impl Fault {
             outcome,
             extent: Extent::Times(1),
             ending: Ending::None,
+            in_batch: false,
             skip: 0,
             wait: 0.0,
         }
@@ -78,7 +82,7 @@ impl Fault {
         // Libraries leave these errors to the application, for which an exit is a fair way to retry.
         let is_left_to_program = matches!(self.outcome, Outcome::ServerError | Outcome::BadGateway)
             || self.outcome.sqlstate().is_some();
-        self.kind.is_retriable() && !is_long && !is_left_to_program
+        self.kind.is_retriable() && !is_long && !is_left_to_program && self.ending != Ending::Rebalance
     }
 
     /// Returns true if it is retriable, and over within seconds.
@@ -94,7 +98,7 @@ impl Fault {
     /// Returns true if it ends the program's process, whatever the program does.
     pub fn restarts_program(&self) -> bool {
         use Outcome::*;
-        self.ending != Ending::None
+        matches!(self.ending, Ending::Kill | Ending::Stop)
             || matches!(self.outcome, KillBefore | KillAfter | Stop | LateJoin)
             || (&self.target, self.outcome) == (&Target::Program, Restart)
     }
@@ -109,6 +113,10 @@ impl Fault {
         use FaultKind::*;
         match (self.kind, &self.target) {
             (LongOutage, Target::Writes(_)) => &[KillInOutage, RejectedWrite, Disconnect],
+            (Rebalance, Target::Writes(_)) => &[KillInOutage],
+            (SlowRetry, _) if self.outcome == Outcome::PartitionUnavailable => &[KillInOutage],
+            (Rebalance, Target::Calls(_)) => &[StubError],
+            (Rebalance, Target::Dependency(_)) => &[DependencyDisconnect],
             (_, Target::SqlWrites(_)) => &[DbError, DbKillInCommit, DependencyKill],
             _ => &[],
         }
@@ -134,8 +142,10 @@ impl Fault {
             Ending::None => "",
             Ending::Kill => ", and then the program is killed",
             Ending::Stop => ", and then the program gets SIGTERM",
+            Ending::Rebalance => ", and on through a rebalance",
         };
-        format!("{}{extent}{ending}", self.event())
+        let batch = if self.in_batch { "in a batch of inputs, " } else { "" };
+        format!("{batch}{}{extent}{ending}", self.event())
     }
 
     fn event(&self) -> String {

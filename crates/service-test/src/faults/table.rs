@@ -81,6 +81,7 @@ pub struct Row {
     pub outcome: Outcome,
     pub extent: Extent,
     pub ending: Ending,
+    pub in_batch: bool,
     pub skip: u32,
     pub in_gate: InGate,
     pub only: Option<Only>,
@@ -90,7 +91,7 @@ pub struct Row {
 #[rustfmt::skip]
 pub const TABLE: &[Row] = &[
     // Topics.
-    row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(SHORT).then(Ending::Kill).first_only(),
+    row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(SHORT).then(Ending::Kill).search_only(),
     row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(UntilCommitted).then(Ending::Kill),
     row(Kind::StopInOutage, Writes, PartitionUnavailable).lasts(A_MOMENT).then(Ending::Stop).first_only(),
     row(Kind::RejectedWrite, Writes, Error(ErrorCode::UNKNOWN_SERVER_ERROR)),
@@ -101,6 +102,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::SlowRetry, Writes, FailsInFlight),
     row(Kind::SlowRetry, Writes, FailsInFlight).lasts(Times(2)),
     row(Kind::SlowRetry, Writes, FailsInFlight).lasts(Times(3)).first_only(),
+    row(Kind::SlowRetry, Writes, PartitionUnavailable).lasts(SHORT).in_batch(),
     row(Kind::LeaderLoss, Writes, LeaderLoss).lasts(SHORT),
 
     // Groups. The requests of a share group cannot get errors.
@@ -116,6 +118,10 @@ pub const TABLE: &[Row] = &[
     row(Kind::Rebalance, Program, LateJoin).lasts(Seconds(8)).only(Only::SeveralInstances),
     row(Kind::Rebalance, Heartbeats, Rebalancing).only(Only::WithoutShareGroups),
     row(Kind::Rebalance, Heartbeats, Held).lasts(SHARE_SESSION).only(Only::ShareGroups),
+    // Partitions are revoked while work on them is unfinished.
+    row(Kind::Rebalance, Writes, PartitionUnavailable).lasts(A_MOMENT).then(Ending::Rebalance).first_only(),
+    row(Kind::Rebalance, Stubs, Unavailable).lasts(A_MOMENT).then(Ending::Rebalance),
+    row(Kind::Rebalance, Dependencies, Unreachable).lasts(A_MOMENT).then(Ending::Rebalance),
 
     // Dependencies. An input may take several commits, so the second one gets faults too.
     row(Kind::KillAfterDbCommit, DatabaseCommits, KillAfter),
@@ -127,7 +133,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::DbKillInCommit, DatabaseCommits, DatabaseKillBefore).skips(1),
     row(Kind::LateDbCommit, SqlCommits, Overtaken).first_only(),
     row(Kind::DbError, SqlWrites, Deadlock),
-    row(Kind::DbError, SqlWrites, SerializationFailure).skips(1),
+    row(Kind::DbError, SqlWrites, SerializationFailure).in_batch().skips(1),
     row(Kind::DbError, SqlWrites, Deadlock).lasts(SHORT),
     row(Kind::KillInDbOutage, Dependencies, Unreachable).lasts(SHORT).then(Ending::Kill),
     row(Kind::KillInDbOutage, DatabaseCommits, Silence).lasts(UntilCommitted).then(Ending::Kill),
@@ -141,7 +147,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::StubError, Stubs, Unavailable).lasts(UntilCommitted).then(Ending::Kill),
     row(Kind::StubError, Stubs, TooManyRequests).lasts(SHORT),
     row(Kind::StubError, Stubs, ServerError),
-    row(Kind::StubError, Stubs, BadGateway),
+    row(Kind::StubError, Stubs, BadGateway).in_batch().skips(1),
     row(Kind::StubError, Stubs, LostRequest),
     row(Kind::SlowStub, Stubs, SlowResponse).lasts(SHORT).then(Ending::Kill),
     row(Kind::SlowStub, Stubs, Timeout).lasts(PAST_TIMEOUTS),
@@ -226,6 +232,7 @@ const fn row(kind: Kind, class: Class, outcome: Outcome) -> Row {
         outcome,
         extent: Times(1),
         ending: Ending::None,
+        in_batch: false,
         skip: 0,
         in_gate: InGate::Each,
         only: None,
@@ -234,8 +241,8 @@ const fn row(kind: Kind, class: Class, outcome: Outcome) -> Row {
 
 impl Row {
     pub fn at(&self, target: Target) -> Fault {
-        let Row { kind, outcome, extent, ending, skip, .. } = *self;
-        Fault { kind, target, outcome, extent, ending, skip, wait: 0.0 }
+        let Row { kind, outcome, extent, ending, in_batch, skip, .. } = *self;
+        Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: 0.0 }
     }
 
     const fn lasts(self, extent: Extent) -> Row {
@@ -244,6 +251,10 @@ impl Row {
 
     const fn then(self, ending: Ending) -> Row {
         Row { ending, ..self }
+    }
+
+    const fn in_batch(self) -> Row {
+        Row { in_batch: true, ..self }
     }
 
     const fn skips(self, skip: u32) -> Row {

@@ -8,7 +8,7 @@ use super::sites::{Known, Site, can_go_on};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::Extent::{self, Seconds, Times};
-use crate::faults::fault::{Fault, TIMEOUT_SECONDS};
+use crate::faults::fault::{Ending, Fault, TIMEOUT_SECONDS};
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
 use crate::setup::setting::pick;
@@ -152,7 +152,7 @@ impl Planner {
             Some((_, kind)) => self.setup.named_fault(kind, 0),
             None => {
                 let mut faults = self.setup.faults_of(pick(rng, &all));
-                faults.retain(|fault| !fault.begins_at_start());
+                faults.retain(|fault| !fault.begins_at_start() && fault.ending == Ending::None);
                 pick(rng, &faults)
             }
         };

@@ -8,7 +8,7 @@ use sim::runner::CensusEntry;
 
 use super::trace::RunTrace;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Extent, Fault};
+use crate::faults::fault::{Ending, Extent, Fault};
 use crate::faults::table::{Class, InGate, TABLE};
 use crate::faults::target::Target;
 use crate::setup::Setup;
@@ -92,8 +92,7 @@ impl Fallbacks {
                     continue;
                 };
                 let wait = (first - cause.start).ceil() + setup.start_wait();
-                // The cause may lead to a single request.
-                let faults = vec![cause.fault.clone(), Fault { wait, skip: 0, ..fault }];
+                let faults = vec![cause.fault.clone(), Fault { wait, ..fault }];
                 let stream = (FIRST_SEED + episodes.len() as u64, 0);
                 episodes.push(Episode { is_nested: true, ..Episode::new(faults, false, stream) });
             }
@@ -113,7 +112,9 @@ impl Cause {
 /// Returns the faults that the gate has for each target like this one.
 fn faults<'a>(setup: &'a Setup, target: &'a Target) -> impl Iterator<Item = Fault> + 'a {
     let rows = TABLE.iter().filter(|row| CLASSES.contains(&row.class) && row.class.admits(target));
-    let rows = rows.filter(|row| row.in_gate == InGate::Each && row.skip == 0 && setup.allows(row));
+    let rows = rows.filter(|row| row.in_gate == InGate::Each && setup.allows(row));
+    // The cause decides when the target is used, and may lead to a single request.
+    let rows = rows.filter(|row| row.skip == 0 && !row.in_batch && row.ending != Ending::Rebalance);
     rows.map(|row| row.at(target.clone()))
         .filter(|fault| setup.selects(fault.kind) && !setup.skips_like(fault))
 }

@@ -17,7 +17,7 @@ use std::ops::Range;
 use super::trace::{EpisodeOutcome, Trial};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::Fault;
+use crate::faults::fault::{Ending, Fault};
 use crate::faults::table::{InGate, Row, rows_of};
 use crate::setup::Setup;
 use crate::setup::rhythm::MAX_INTERVAL;
@@ -112,10 +112,9 @@ pub fn checks(setup: &Setup) -> Vec<Episode> {
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.
 pub fn has_traffic(setup: &Setup, check: &Episode) -> bool {
+    let can_hit = |fault: &Fault| !fault.target.is_own_request() || !setup.chances(fault, &setup.observed.calls).is_empty();
     let fault = &check.faults[0];
-    !setup.options.has_input()
-        || !fault.target.is_own_request()
-        || !setup.chances(fault, &setup.observed.calls).is_empty()
+    !setup.options.has_input() || can_hit(fault) && (fault.ending != Ending::Rebalance || can_hit(&setup.rebalance()))
 }
 
 /// Returns another aim for a check that has missed in a run of its own, unless that was the last.

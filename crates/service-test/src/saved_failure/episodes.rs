@@ -35,6 +35,7 @@ enum SavedFault {
         outcome: String,
         extent: Extent,
         ending: Ending,
+        in_batch: bool,
         skip: u32,
         wait_seconds: f64,
     },
@@ -108,7 +109,7 @@ enum Read {
 
 impl SavedFault {
     fn new(fault: &Fault, program: &str) -> SavedFault {
-        let Fault { kind, target, outcome, extent, ending, skip, wait: wait_seconds } = fault.clone();
+        let Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: wait_seconds } = fault.clone();
         let outcome = outcome.name().to_owned();
         let Target::Point(Point { api, from, to, topic }) = target else {
             return SavedFault::Row {
@@ -117,6 +118,7 @@ impl SavedFault {
                 outcome,
                 extent,
                 ending,
+                in_batch,
                 skip,
                 wait_seconds,
             };
@@ -134,13 +136,14 @@ impl SavedFault {
 
         match self.clone() {
             SavedFault::Named { kind, form } => Ok(Read::Form(named(&kind)?, form as usize)),
-            SavedFault::Row { kind, target, outcome, extent, ending, skip, wait_seconds: wait } => {
+            SavedFault::Row { kind, target, outcome, extent, ending, in_batch, skip, wait_seconds: wait } => {
                 let fault = Fault {
                     kind: named(&kind)?,
                     target,
                     outcome: known(&outcome)?,
                     extent,
                     ending,
+                    in_batch,
                     skip,
                     wait,
                 };

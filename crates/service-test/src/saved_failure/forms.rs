@@ -25,7 +25,9 @@ pub fn faults(setup: &Setup, kind: FaultKind, form: usize) -> Vec<Fault> {
         StubError | SlowStub => at_each_target(rows[round % 2]),
         KillAfterCommit | KillBeforeCommit | LostAck | DbKillInCommit => at_each_target(rows[form % 2]),
         Pause if setup.options.consumes() => at_each_target(rows[form % 2]),
-        SlowRetry | FailedCommit | Rebalance => at_each_target(rows[form % rows.len()]),
+        SlowRetry => at_each_target(rows[form % 3]),
+        Rebalance if setup.instances > 1 => at_each_target(rows[form % 2]),
+        FailedCommit => at_each_target(rows[form % rows.len()]),
         _ => at_each_target(first),
     };
 

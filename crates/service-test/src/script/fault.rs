@@ -17,12 +17,20 @@ const LONG_OUTAGE_INPUT: f64 = 3.0;
 const LONGEST_HOLD: f64 = 25.0;
 /// The time for a relay to mark a held result as sent.
 const RELAY_TIME: &str = "7s";
+/// The longest time in which a batch gathers, in seconds. Heartbeats may wait behind the held fetches.
+const LONGEST_GATHERING: f64 = 5.0;
+
+const REBALANCE: &str = "rebalance";
+const GATHERING: &str = "gathering";
 
 impl FaultWriter<'_> {
     /// Arms a fault and lets it strike. Returns the position of its intercept.
     pub fn begin(&mut self, fault: &Fault, name: &str) -> Option<usize> {
         if !fault.target.is_request() || fault.target.route().is_some() {
             self.await_first_write();
+        }
+        if fault.in_batch {
+            self.gather_batch();
         }
         if fault.extent != Extent::UntilGivenUp {
             let trigger = self.arm(fault, name);
@@ -45,6 +53,13 @@ impl FaultWriter<'_> {
         self.wait(&seconds(LONG_OUTAGE_INPUT.max(2.0 * interval)));
         self.hold_input();
         trigger
+    }
+
+    /// Holds the program's fetches until each key has two more inputs.
+    fn gather_batch(&mut self) {
+        self.intercept(GATHERING, json!({ "api": self.fetches(), "times": "always", "do": "hold" }));
+        self.wait(&seconds(LONGEST_GATHERING.min(2.0 * self.time_for_all_keys())));
+        self.release(GATHERING);
     }
 
     pub fn strike(&mut self, fault: &Fault, name: &str) {
@@ -130,16 +145,22 @@ impl FaultWriter<'_> {
         self.steps.push(json!({ "expect": reacts, "within": within, "optional": true }));
     }
 
-    /// Signals the program, ends the fault, and restores what it has stopped.
+    /// Lets the ending meet the program, ends the fault, and restores what it has stopped.
     pub fn end(&mut self, fault: &Fault, name: &str) {
         // A program without input would do its work again after a restart.
         let may_restart = self.setup.options.has_input();
-        let instance = (fault.ending != Ending::None).then(|| self.affected_instance(fault, name));
+        let instance = matches!(fault.ending, Ending::Kill | Ending::Stop).then(|| self.affected_instance(fault, name));
         match fault.ending {
             Ending::Kill if may_restart => self.steps.push(json!({ "kill": instance })),
             Ending::Stop => {
                 self.steps.push(json!({ "stop": instance, "wait": false }));
                 self.wait("2s");
+            }
+            Ending::Rebalance => {
+                let rebalance = self.setup.rebalance();
+                self.begin(&rebalance, REBALANCE);
+                self.last(&rebalance, REBALANCE);
+                self.release(REBALANCE);
             }
             Ending::Kill | Ending::None => {}
         }

@@ -197,7 +197,7 @@ impl FaultWriter<'_> {
     }
 
     /// Returns the seconds in which each key gets an input.
-    fn time_for_all_keys(&self) -> f64 {
+    pub(super) fn time_for_all_keys(&self) -> f64 {
         (FEW_INPUTS / self.setup.input_rate()).ceil()
     }
 }

@@ -55,8 +55,7 @@ impl<'a> FaultWriter<'a> {
         if self.setup.options.http.request.is_some() {
             return self.await_requests();
         }
-        let apis = api_names(&self.setup.with_counterparts(vec![Api::Kafka(ApiKey::Fetch)]));
-        self.intercept(READING, json!({ "api": apis, "do": { "delay": "1ms" } }));
+        self.intercept(READING, json!({ "api": self.fetches(), "do": { "delay": "1ms" } }));
         self.await_hit(READING, self.setup.start_wait());
         self.wait_between(500, 3000);
     }
@@ -184,6 +183,10 @@ impl<'a> FaultWriter<'a> {
     }
 
     // --- choices
+
+    pub fn fetches(&self) -> Value {
+        api_names(&self.setup.with_counterparts(vec![Api::Kafka(ApiKey::Fetch)]))
+    }
 
     pub fn workers(&self) -> Value {
         one_or_list(self.setup.options.workers().map(|name| json!(name)))

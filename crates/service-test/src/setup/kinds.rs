@@ -9,7 +9,8 @@ use crate::faults::episode::Episode;
 use crate::faults::fault::{Extent, Fault};
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
-use crate::faults::table::{Only, Row, rows_of};
+use crate::faults::table::{Class, Only, Row, rows_of};
+use crate::faults::target::Target;
 use crate::options::OptionsError;
 
 /// The number of a dependency's requests among which the rounds of the search take turns.
@@ -81,9 +82,15 @@ impl Setup {
         }
         self.targets(row.class)
             .into_iter()
-            .map(|target| row.at(target))
+            .map(|target| Fault { in_batch: row.in_batch && self.options.consumes(), ..row.at(target) })
             .filter(|it| !self.skips_like(it))
             .collect()
+    }
+
+    /// Returns the fault that makes the program's group rebalance.
+    pub fn rebalance(&self) -> Fault {
+        let row = rows_of(FaultKind::Rebalance).find(|row| row.class == Class::Heartbeats && self.allows(row));
+        row.expect("each kind of group has a row").at(Target::Heartbeats(None))
     }
 
     pub fn faults_of(&self, kind: FaultKind) -> Vec<Fault> {
