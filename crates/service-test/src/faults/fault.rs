@@ -117,7 +117,8 @@ impl Fault {
             (SlowRetry, _) if self.outcome == Outcome::PartitionUnavailable => &[KillInOutage],
             (Rebalance, Target::Calls(_)) => &[StubError],
             (Rebalance, Target::Dependency(_)) => &[DependencyDisconnect],
-            (_, Target::SqlWrites(_)) => &[DbError, DbKillInCommit, DependencyKill],
+            (LongOutage, Target::Calls(_)) if self.outcome == Outcome::Silence => &[SlowStub],
+            _ if self.outcome.sqlstate().is_some() => &[DbError, DbKillInCommit, DependencyKill],
             _ => &[],
         }
     }

@@ -11,11 +11,14 @@ use crate::faults::episode::Episode;
 use crate::faults::fault::{Ending, Extent, Fault};
 use crate::faults::table::{Class, InGate, TABLE};
 use crate::faults::target::Target;
+use crate::script::writer::REQUEST_WAIT;
 use crate::setup::Setup;
 use crate::setup::targets::{MAX_FURTHER_TARGETS, calls_at, subjects};
 
 /// The seed of the first of these faults. It is above those of all other runs of the gate.
 const FIRST_SEED: u64 = 100_001;
+/// The factor by which the way to a target may take longer than when it was found.
+const WAIT_MARGIN: f64 = 1.25;
 const CLASSES: [Class; 4] = [Class::Writes, Class::Stubs, Class::DatabaseCommits, Class::SqlWrites];
 
 /// A fault that leads to a target.
@@ -40,8 +43,8 @@ impl Fallbacks {
         Fallbacks { usual, causes: BTreeMap::new() }
     }
 
-    /// Learns from a run whose episodes have one fault each.
-    pub fn observe(&mut self, setup: &Setup, run: &RunTrace) {
+    /// Learns from a run whose episodes have one fault each. `starts` has the times at which the program started.
+    pub fn observe(&mut self, setup: &Setup, run: &RunTrace, starts: &[f64]) {
         for (episode, outcome) in run.trial.episodes.iter().zip(&run.outcomes) {
             let [fault] = &episode.faults[..] else { continue };
             if outcome.fired != [true] || setup.is_advisory(fault.kind) || self.usual.is_empty() {
@@ -49,7 +52,10 @@ impl Fallbacks {
             }
 
             let calls = calls_at(run.calls.iter(), |at| outcome.seconds.contains(&at));
-            for target in self.new_targets(setup, &calls) {
+            // A new process repeats the calls of its start, such as a health check, which handle no fault.
+            let has_restarted = starts.iter().any(|at| outcome.seconds.contains(at));
+            let usual = if has_restarted { &self.usual[..] } else { &setup.observed.calls };
+            for target in Self::new_targets(setup, &calls, usual) {
                 let cause = Cause {
                     fault: fault.clone(),
                     seed: episode.stream.0,
@@ -63,7 +69,7 @@ impl Fallbacks {
         }
     }
 
-    fn new_targets(&self, setup: &Setup, calls: &[CensusEntry]) -> Vec<Target> {
+    fn new_targets(setup: &Setup, calls: &[CensusEntry], usual: &[CensusEntry]) -> Vec<Target> {
         let topics =
             subjects(calls, &Target::Writes(None)).into_iter().map(|topic| Target::Writes(Some(topic)));
         let named = CLASSES
@@ -72,7 +78,7 @@ impl Fallbacks {
             .flat_map(|class| setup.targets(class));
         let is_in =
             |census, target: &Target| faults(setup, target).any(|it| !setup.chances(&it, census).is_empty());
-        topics.chain(named).filter(|target| is_in(calls, target) && !is_in(&self.usual, target)).collect()
+        topics.chain(named).filter(|target| is_in(calls, target) && !is_in(usual, target)).collect()
     }
 
     /// Returns the targets that get faults, and those that are too many for that.
@@ -91,7 +97,7 @@ impl Fallbacks {
                 let Some(first) = setup.chances(&fault, &cause.calls).into_iter().reduce(f64::min) else {
                     continue;
                 };
-                let wait = (first - cause.start).ceil() + setup.start_wait();
+                let wait = ((first - cause.start) * WAIT_MARGIN).ceil() + REQUEST_WAIT;
                 let faults = vec![cause.fault.clone(), Fault { wait, ..fault }];
                 let stream = (FIRST_SEED + episodes.len() as u64, 0);
                 episodes.push(Episode { is_nested: true, ..Episode::new(faults, false, stream) });

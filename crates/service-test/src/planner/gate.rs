@@ -112,9 +112,12 @@ pub fn checks(setup: &Setup) -> Vec<Episode> {
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.
 pub fn has_traffic(setup: &Setup, check: &Episode) -> bool {
-    let can_hit = |fault: &Fault| !fault.target.is_own_request() || !setup.chances(fault, &setup.observed.calls).is_empty();
+    let can_hit = |fault: &Fault| {
+        !fault.target.is_own_request() || !setup.chances(fault, &setup.observed.calls).is_empty()
+    };
     let fault = &check.faults[0];
-    !setup.options.has_input() || can_hit(fault) && (fault.ending != Ending::Rebalance || can_hit(&setup.rebalance()))
+    !setup.options.has_input()
+        || can_hit(fault) && (fault.ending != Ending::Rebalance || can_hit(&setup.rebalance()))
 }
 
 /// Returns another aim for a check that has missed in a run of its own, unless that was the last.

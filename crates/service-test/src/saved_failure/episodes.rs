@@ -89,7 +89,7 @@ impl SavedEpisode {
                 // Only the first fault shows the targets of later ones.
                 Read::Fault(fault) if faults.is_empty() => faults.push(follow_renaming(fault, setup)),
                 Read::Fault(fault) => faults.push(fault),
-                Read::Form(kind, form) => faults.extend(forms::faults(setup, kind, form)),
+                Read::Form(kind, form) => faults.extend(forms::faults(setup, kind, form, self.stream)),
             }
             if faults.len() == fired.len() {
                 return Err("one of them has no target".to_owned());
@@ -109,7 +109,8 @@ enum Read {
 
 impl SavedFault {
     fn new(fault: &Fault, program: &str) -> SavedFault {
-        let Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: wait_seconds } = fault.clone();
+        let Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: wait_seconds } =
+            fault.clone();
         let outcome = outcome.name().to_owned();
         let Target::Point(Point { api, from, to, topic }) = target else {
             return SavedFault::Row {
@@ -170,12 +171,16 @@ fn row_of(fault: &Fault) -> Option<&'static Row> {
     rows_of(fault.kind).filter(is_same).find(|row| row.class.admits(&fault.target))
 }
 
-/// Aims a fault at the service's only target of its class, which may have another name by now.
+/// Aims a fault at a target that has another name by now, where that is beyond doubt.
 fn follow_renaming(fault: Fault, setup: &Setup) -> Fault {
-    match &row_of(&fault).map(|row| setup.targets(row.class)).unwrap_or_default()[..] {
-        [only] => Fault { target: only.clone(), ..fault },
-        _ => fault,
-    }
+    // Only a fault at a rare target has a wait of its own. The runs without faults need not show that target.
+    let is_usual = fault.wait == 0.0;
+    let target = match &row_of(&fault).map(|row| setup.targets(row.class)).unwrap_or_default()[..] {
+        [only] if is_usual => only.clone(),
+        all if !all.contains(&fault.target) => fault.target.without_group(),
+        _ => return fault,
+    };
+    Fault { target, ..fault }
 }
 
 #[cfg(test)]

@@ -4,13 +4,15 @@ use crate::faults::FaultKind;
 use crate::faults::fault::Fault;
 use crate::faults::table::{Class, Row, rows_of};
 use crate::faults::target::Target;
+use crate::script::writer::FaultWriter;
 use crate::setup::Setup;
 
 /// The number of a database's commits among which the forms took turns.
 const COMMITS_IN_TURN: usize = 3;
+const REQUESTS_OF_COMMAND: u64 = 6;
 
 /// Returns the faults of the table that a form stands for, or none if the service has no target for it.
-pub fn faults(setup: &Setup, kind: FaultKind, form: usize) -> Vec<Fault> {
+pub fn faults(setup: &Setup, kind: FaultKind, form: usize, stream: (u64, usize)) -> Vec<Fault> {
     use FaultKind::*;
     let rows: Vec<&Row> = rows_of(kind).filter(|row| setup.allows(row)).collect();
     let at_each_target =
@@ -31,9 +33,23 @@ pub fn faults(setup: &Setup, kind: FaultKind, form: usize) -> Vec<Fault> {
         _ => at_each_target(first),
     };
 
-    let skip = if first.class == Class::DatabaseCommits { round % COMMITS_IN_TURN } else { 0 };
+    let is_command = |name: &String| setup.options.workers().any(|worker| worker == name);
+    let skip = |fault: &Fault| match fault.target.route() {
+        Some(route) if is_command(&route.to) => drawn_skip(setup, stream),
+        Some(_) => (round % COMMITS_IN_TURN) as u32,
+        None => 0,
+    };
     let chosen = candidates.get(form % candidates.len().max(1));
-    chosen.map(|fault| Fault { skip: skip as u32, ..fault.clone() }).into_iter().collect()
+    chosen.map(|fault| Fault { skip: skip(fault), ..fault.clone() }).into_iter().collect()
+}
+
+/// Repeats the draw among a command's requests, which followed the wait for the program.
+fn drawn_skip(setup: &Setup, stream: (u64, usize)) -> u32 {
+    let mut writer = FaultWriter::of_episode(setup, stream);
+    if setup.options.has_input() {
+        writer.await_reading();
+    }
+    writer.rng.below(REQUESTS_OF_COMMAND) as u32
 }
 
 /// Forms knew only the topics of results, and no groups.
@@ -73,7 +89,7 @@ mod tests {
             (BrokerKill, 1, "a broker is killed for 7 s"),
             (LeaderChange, 4, "the leader of b-0 is restarted for up to 1.5 s"),
         ] {
-            let texts: Vec<String> = faults(&setup, kind, form).iter().map(Fault::describe).collect();
+            let texts: Vec<String> = faults(&setup, kind, form, (1, 0)).iter().map(Fault::describe).collect();
             assert_eq!(texts.join("; "), expected);
         }
     }

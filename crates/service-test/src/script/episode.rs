@@ -1,9 +1,8 @@
 //! Writes the steps of an episode, in which the phases of its faults interleave.
 
 use serde_json::Value;
-use world::rng::derive;
 
-use super::writer::FaultWriter;
+use super::writer::{FaultWriter, REQUEST_WAIT};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::Fault;
@@ -21,8 +20,8 @@ pub struct Script {
 
 impl Episode {
     pub fn script(&self, setup: &Setup) -> Script {
-        let (seed, position) = self.stream;
-        let mut writer = FaultWriter::new(setup, derive(seed, &format!("test/fault/{position}")));
+        let mut writer = FaultWriter::of_episode(setup, self.stream);
+        writer.meets_start = self.is_at_start;
         // A program without input may do all its work at once, so its fault must be ready when it starts.
         if setup.options.has_input() && !self.meets_start() {
             writer.await_reading();
@@ -88,6 +87,8 @@ fn write_nested(writer: &mut FaultWriter<'_>, cause: &Fault, fault: &Fault) -> V
     let trigger = writer.arm(fault, &inner);
     let trigger_of_cause = writer.begin(cause, &outer);
 
+    // Both faults together keep to the limit of one.
+    writer.longest_outage = (writer.longest_outage - fault.wait).max(REQUEST_WAIT);
     writer.strike(fault, &inner);
     writer.last(fault, &inner);
     writer.end(fault, &inner);

@@ -1,13 +1,15 @@
 //! Writes the steps of any fault, in phases that can interleave with those of another: it is armed, strikes, lasts and ends.
 
 use serde_json::{Value, json};
+use world::intercept::Api;
 
 use super::intercept::{LATENESS, PAUSE};
-use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT, WRITES};
-use crate::faults::fault::{Ending, Extent, Fault, LONG_OUTAGE_SECONDS};
+use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT};
+use crate::faults::FaultKind;
+use crate::faults::fault::{Ending, Extent, Fault};
 use crate::faults::outcome::Outcome;
 use crate::faults::target::Target;
-use crate::json::{extend, seconds};
+use crate::json::{extend, one_or_list, seconds};
 use crate::options::names::{BACKLOG, BROKERS, numbered};
 
 /// The time for which input goes on in a long outage, in seconds. More would only lengthen the backlog after it.
@@ -26,18 +28,45 @@ const GATHERING: &str = "gathering";
 impl FaultWriter<'_> {
     /// Arms a fault and lets it strike. Returns the position of its intercept.
     pub fn begin(&mut self, fault: &Fault, name: &str) -> Option<usize> {
-        if !fault.target.is_request() || fault.target.route().is_some() {
+        if !fault.target.is_request() || fault.target.route().is_some() && !self.meets_start {
             self.await_first_write();
+        }
+        if let Target::Dependency(dependency) = &fault.target
+            && let Some(api) = self.rare_request_to(dependency)
+        {
+            // The outage could fall between two requests, so it begins with the next one.
+            self.intercept(
+                name,
+                json!({ "api": api.name(), "from": self.workers(), "to": dependency, "do": "hold" }),
+            );
+            self.await_hit(name, self.patience(&[api], self.setup.within()));
+            self.disturb(fault, name);
+            self.release(name);
+            return None;
         }
         if fault.in_batch {
             self.gather_batch();
         }
-        if fault.extent != Extent::UntilGivenUp {
-            let trigger = self.arm(fault, name);
-            self.strike(fault, name);
-            return trigger;
+        if fault.extent == Extent::UntilGivenUp {
+            return self.begin_long_outage(fault, name);
         }
 
+        let trigger = self.arm(fault, name);
+        self.strike(fault, name);
+        trigger
+    }
+
+    /// Returns the kind of request with which the service uses a dependency, if seconds pass between two of them.
+    fn rare_request_to(&self, dependency: &String) -> Option<Api> {
+        let observed = &self.setup.observed;
+        let is_used = |api: &Api| {
+            observed.calls.iter().any(|it| it.api == *api && it.receiver.as_ref() == Some(dependency))
+        };
+        let api = [Api::SqlWrite, Api::TcpWrite].into_iter().find(is_used)?;
+        (self.patience(&[api], 0.0) > REQUEST_WAIT || !observed.rhythm.has_any(&[api])).then_some(api)
+    }
+
+    fn begin_long_outage(&mut self, fault: &Fault, name: &str) -> Option<usize> {
         // The first input of the outage comes alone. A program that retries each input of a batch for minutes would
         // exceed `max.poll.interval.ms`, and so could not commit the inputs that it has dropped.
         let interval = 1.0 / self.setup.input_rate();
@@ -82,8 +111,8 @@ impl FaultWriter<'_> {
             Outcome::Down => self.steps.extend([json!({ "kill": victim }), json!({ "stop": victim })]),
             Outcome::Frozen => self.steps.push(json!({ "pause": victim })),
             Outcome::Unreachable => {
-                let is_cluster = fault.target == Target::Brokers;
-                let clients = if is_cluster { self.workers() } else { json!(self.setup.options.name) };
+                let workers = self.setup.options.workers().map(|name| json!(name));
+                let clients = one_or_list(workers.filter(|name| *name != victim));
                 self.steps.push(json!({ "cut": { "between": [clients, victim] } }));
             }
             Outcome::UnknownHost => {
@@ -136,12 +165,12 @@ impl FaultWriter<'_> {
         self.hold_input();
         // The second exit is that of a process which has started during the outage. Further ones would only cost time.
         let exits = if ending == Ending::None { "exits_twice" } else { "exits" };
-        self.await_reaction(&[exits, "finishes"], LONG_OUTAGE_SECONDS);
+        self.await_reaction(&[exits, "finishes"], self.longest_outage);
     }
 
     fn await_reaction(&mut self, reactions: &[&str], within: f64) {
         let reacts = json!({ "client": self.setup.options.name, "reacts": reactions });
-        let within = seconds(within.min(LONG_OUTAGE_SECONDS).ceil());
+        let within = seconds(within.min(self.longest_outage).ceil());
         self.steps.push(json!({ "expect": reacts, "within": within, "optional": true }));
     }
 
@@ -149,7 +178,8 @@ impl FaultWriter<'_> {
     pub fn end(&mut self, fault: &Fault, name: &str) {
         // A program without input would do its work again after a restart.
         let may_restart = self.setup.options.has_input();
-        let instance = matches!(fault.ending, Ending::Kill | Ending::Stop).then(|| self.affected_instance(fault, name));
+        let instance =
+            matches!(fault.ending, Ending::Kill | Ending::Stop).then(|| self.affected_instance(fault, name));
         match fault.ending {
             Ending::Kill if may_restart => self.steps.push(json!({ "kill": instance })),
             Ending::Stop => {
@@ -171,6 +201,9 @@ impl FaultWriter<'_> {
         }
         self.resume_input();
         self.restore(fault, name);
+        if self.may_kill_worker(fault) {
+            self.await_dependency();
+        }
         if let Some(instance) = instance.filter(|_| fault.ending == Ending::Stop && may_restart) {
             self.start_after_grace(&instance);
         }
@@ -179,7 +212,6 @@ impl FaultWriter<'_> {
     fn restore(&mut self, fault: &Fault, name: &str) {
         use Outcome::*;
         let victim = self.victim(&fault.target, name);
-        let senders = self.setup.senders_of(&fault.target);
         match (fault.outcome, &fault.target) {
             // A dependency restarts by itself, and the others have been started already.
             (Crash, Target::Dependency(_)) | (Restart, Target::Program | Target::Brokers) => {}
@@ -193,11 +225,7 @@ impl FaultWriter<'_> {
                 self.await_dependency();
             }
             (DatabaseKillBefore | DatabaseKillAfter, _) => self.await_dependency(),
-            (KillBefore | KillAfter, target)
-                if target.is_own_request() && senders != [&self.setup.options.name] =>
-            {
-                self.await_dependency();
-            }
+            (KillBefore | KillAfter, _) if self.may_hit_worker(fault) => self.await_dependency(),
             (Stop, Target::Point(point)) => {
                 // If no instance has got the signal, none is killed without a grace period either.
                 self.wait(GRACE);
@@ -224,15 +252,27 @@ impl FaultWriter<'_> {
 
     /// Returns the instance whose request a fault has hit, or else any.
     fn affected_instance(&mut self, fault: &Fault, name: &str) -> Value {
-        let is_program = self.setup.senders_of(&fault.target) == [&self.setup.options.name];
-        // The result that is held can be that of a command which works for the program, such as a relay.
-        let holds_result = matches!(fault.extent, Extent::UntilCommitted | Extent::UntilGivenUp);
-        let is_in_doubt = if is_program { self.setup.instances > 1 } else { holds_result };
-        if fault.target.is_request() && is_in_doubt {
+        let is_one_of_several =
+            self.setup.instances > 1 && fault.target.is_request() && !self.may_hit_worker(fault);
+        if is_one_of_several || self.may_kill_worker(fault) {
             json!({ "sender_of": name })
         } else {
             json!(self.instance())
         }
+    }
+
+    /// Returns true if the request can be that of a command which works for the program, such as a relay.
+    fn may_hit_worker(&self, fault: &Fault) -> bool {
+        fault.target.is_own_request() && self.setup.senders_of(&fault.target) != [&self.setup.options.name]
+    }
+
+    /// A held result is lost only if the process that holds it is killed.
+    fn may_kill_worker(&self, fault: &Fault) -> bool {
+        let holds_result = matches!(fault.extent, Extent::UntilCommitted | Extent::UntilGivenUp);
+        fault.ending == Ending::Kill
+            && holds_result
+            && self.may_hit_worker(fault)
+            && !self.setup.skips(FaultKind::DependencyKill)
     }
 
     fn set_name_fault(&mut self, fault: &str, broker: &Value) {
@@ -276,7 +316,7 @@ impl FaultWriter<'_> {
         self.intercept(QUEUED, intercept);
         self.release(name);
 
-        self.await_hit(QUEUED, self.patience(&WRITES, REQUEST_WAIT));
+        self.await_hit(QUEUED, self.wait_for_hit(fault));
         self.wait("1s");
         self.release(QUEUED);
     }

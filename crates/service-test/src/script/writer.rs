@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use wire::ApiKey;
 use world::intercept::Api;
-use world::rng::SimRng;
+use world::rng::{SimRng, derive};
 
+use crate::faults::fault::LONG_OUTAGE_SECONDS;
 use crate::json::{one_or_list, seconds};
 use crate::options::dependencies::DOWN_SECONDS;
 use crate::options::http::CALLER;
@@ -39,13 +40,29 @@ pub struct FaultWriter<'a> {
     pub setup: &'a Setup,
     pub rng: SimRng,
     pub steps: Vec<Value>,
+    /// True if the faults must be ready before the program's first request.
+    pub meets_start: bool,
+    /// The limit of a fault that lasts until the program gives up, in seconds.
+    pub longest_outage: f64,
     holds_input: bool,
     drawn_brokers: BTreeMap<String, &'static str>,
 }
 
 impl<'a> FaultWriter<'a> {
     pub fn new(setup: &'a Setup, rng: SimRng) -> FaultWriter<'a> {
-        FaultWriter { setup, rng, steps: Vec::new(), holds_input: false, drawn_brokers: BTreeMap::new() }
+        FaultWriter {
+            setup,
+            rng,
+            steps: Vec::new(),
+            meets_start: false,
+            longest_outage: LONG_OUTAGE_SECONDS,
+            holds_input: false,
+            drawn_brokers: BTreeMap::new(),
+        }
+    }
+
+    pub fn of_episode(setup: &'a Setup, (seed, position): (u64, usize)) -> FaultWriter<'a> {
+        FaultWriter::new(setup, derive(seed, &format!("test/fault/{position}")))
     }
 
     // --- parts of faults
@@ -101,7 +118,8 @@ impl<'a> FaultWriter<'a> {
 
     /// Stops the input, and lets the program take what was sent.
     pub fn hold_input(&mut self) {
-        if !std::mem::replace(&mut self.holds_input, true) {
+        // A test of the final state has a fixed number of inputs.
+        if !self.setup.options.same_state && !std::mem::replace(&mut self.holds_input, true) {
             self.signal_feeds("stop", "pause");
             self.wait(BATCH_GAP);
         }
@@ -115,13 +133,11 @@ impl<'a> FaultWriter<'a> {
     }
 
     fn signal_feeds(&mut self, for_producer: &str, for_http_client: &str) {
-        // A test of the final state has a fixed number of inputs.
-        let feeds = if self.setup.options.same_state { Vec::new() } else { self.setup.feeds(false) };
         let step = |feed: &Feed| match feed.source {
             Source::Topic(_) => json!({ for_producer: feed.name }),
             Source::Requests(_) => json!({ for_http_client: feed.name }),
         };
-        self.steps.extend(feeds.iter().map(step));
+        self.steps.extend(self.setup.feeds(false).iter().map(step));
     }
 
     pub fn start_after_grace(&mut self, instance: &Value) {

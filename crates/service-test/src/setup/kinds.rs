@@ -89,7 +89,8 @@ impl Setup {
 
     /// Returns the fault that makes the program's group rebalance.
     pub fn rebalance(&self) -> Fault {
-        let row = rows_of(FaultKind::Rebalance).find(|row| row.class == Class::Heartbeats && self.allows(row));
+        let row =
+            rows_of(FaultKind::Rebalance).find(|row| row.class == Class::Heartbeats && self.allows(row));
         row.expect("each kind of group has a row").at(Target::Heartbeats(None))
     }
 
@@ -131,6 +132,7 @@ impl Setup {
     /// Returns true if the options let the search try an outcome at a point.
     pub fn tries(&self, point: &Point, outcome: Outcome) -> bool {
         self.observed.kinds.contains(&point.kind_of(outcome))
+            && !self.skips_like(&Fault::at(point.clone(), outcome))
             && !self.options.exclusions.iter().any(|it| it.covers(point, outcome))
     }
 

@@ -43,7 +43,14 @@ impl Setup {
         match class {
             Class::Writes => each(self.topics_with_faults(), Target::Writes),
             Class::Offsets => each(self.groups_with_faults(), Target::Offsets),
-            Class::Commits => each(self.groups_with_faults(), Target::Commits),
+            Class::Commits => {
+                let mut targets = each(self.groups_with_faults(), Target::Commits);
+                // The end of a transaction names no group.
+                let ends_transactions =
+                    self.observed.calls.iter().any(|it| it.api == Api::Kafka(ApiKey::EndTxn));
+                targets.extend((targets.len() > 1 && ends_transactions).then_some(Target::Commits(None)));
+                targets
+            }
             Class::Heartbeats => each(self.groups_with_faults(), Target::Heartbeats),
             Class::Traffic => match self.observed.written_topics.first() {
                 Some(topic) => vec![Target::Writes(Some(topic.clone()))],

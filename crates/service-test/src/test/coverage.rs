@@ -66,15 +66,22 @@ impl Coverage {
     fn should_hit(&self, check: &Episode, run: &Run) -> bool {
         let setup = &run.setup;
         let [fault] = &check.faults[..] else { return false };
-        if !setup.options.has_input() {
-            return setup.chances(fault, &run.trace().calls).len() >= REQUESTS_WITHOUT_INPUT;
-        }
+        let chances = |calls: &[CensusEntry]| setup.chances(fault, calls).len();
+        let in_this_run = chances(&run.trace().calls);
 
-        // A service may write its results long after its input.
-        let has_results =
-            fault.target.topic().is_some_and(|topic| setup.observed.written_topics.contains(topic));
-        let calls = if has_results { &setup.observed.calls[..] } else { &self.at_work };
-        fault.target == Target::Served || !setup.chances(fault, calls).is_empty()
+        match fault.target.topic() {
+            _ if !setup.options.has_input() => in_this_run >= REQUESTS_WITHOUT_INPUT,
+            _ if fault.target == Target::Served => true,
+            // A service may write its results long after its input.
+            Some(topic) if setup.observed.written_topics.contains(topic) => {
+                chances(&setup.observed.calls) > 0
+            }
+            // Another topic can have a new name in each run, or a producer of its own with `acks=0`.
+            Some(_) if in_this_run == 0 || fault.outcome.needs_response() => false,
+            // The user has spared the first inputs, which may have filled a cache.
+            _ if setup.options.warms_up && fault.target.receiver().is_some() => false,
+            _ => chances(&self.at_work) > 0,
+        }
     }
 
     /// Adds what the verdict has to say about targets.
@@ -87,7 +94,7 @@ impl Coverage {
             }
         };
         note(
-            "Faults also hit what happens only after another fault",
+            "Faults also aimed at these, which came only with another fault",
             fallbacks.iter().map(|it| it.describe()).collect(),
         );
 

@@ -168,7 +168,7 @@ impl<'a, 'b> Gate<'a, 'b> {
 
     /// Records the verdict of a run. Returns the runs that must follow for the checks that it leaves in doubt.
     fn judge(&mut self, batch: &Batch, run: Run) -> Result<VecDeque<Batch>, Stop> {
-        self.coverage.fallbacks.observe(&self.session.test.setup, &run.trace());
+        self.coverage.fallbacks.observe(&self.session.test.setup, &run.trace(), run.starts());
         if let [check] = &batch.checks[..] {
             return self.judge_alone(check, run);
         }
