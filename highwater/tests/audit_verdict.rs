@@ -65,7 +65,12 @@ fn a_guess_holds_back_only_what_rests_on_it_until_it_is_accepted() {
     let dir = cluster(guess("topics"));
     let (code, text, _) = run(dir.path(), AUDIT);
     assert!(code == 7 && !text.contains("1 replica") && text.contains("cluster was not read"), "{text}");
-    assert!(text.contains("\n  kubectl kustomize prod | highwater audit -\n"), "{text}");
+    assert!(
+        text.contains(
+            "\n  kubectl kustomize prod | highwater audit - --skip transactions --max-outage 15s\n"
+        ),
+        "{text}"
+    );
 
     let (code, report) = audit(dir.path(), json!([entry_of(&report["differences"][0])]), "");
     assert_eq!((code, &report["findings"][0]["about"]), (1, &json!(["a", "b"])));

@@ -307,13 +307,12 @@ fn topics(members: Members, nodes: &[Node], remarks: &mut Remarks) -> Vec<Topic>
             let reason = format!(
                 "Kafka rejects it, because it needs {replicas} brokers and the cluster has {brokers}"
             );
+            let rule = match topic.replicas_source {
+                Some(_) => rules::REJECTED_TOPIC,
+                None => rules::REJECTED_TOPIC.with_setting("default.replication.factor"),
+            };
             let location = topic.replicas_source.as_ref().map_or(&topic.location, |source| &source.location);
-            remarks.defect(
-                rules::REJECTED_TOPIC.of_topic(&topic.name),
-                location,
-                format!("topic {}", topic.name),
-                reason,
-            );
+            remarks.defect(rule.of_topic(&topic.name), location, format!("topic {}", topic.name), reason);
         }
         replicas <= brokers
     });

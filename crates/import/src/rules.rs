@@ -74,7 +74,7 @@ rules! {
     UNREAD_FILE: "unread-file", Unread, File, NONE;
     UNREAD_GROUP: "unread-group", Unread, Subject, NONE;
     UNREAD_KEY: "unread-key", Unread, Subject, NONE;
-    UNREAD_NODES: "unread-nodes", Unread, Nothing, NONE;
+    UNREAD_NODES: "unread-nodes", Unread, Subject, NONE;
     UNREAD_RESOURCE: "unread-resource", Unread, Subject, NONE;
     UNREAD_SCRIPT: "unread-script", Unread, File, NONE;
     UNREAD_SETTINGS: "unread-settings", Unread, Subject, NONE;

@@ -49,7 +49,9 @@ impl RunningPart {
     /// Returns the rule and the subject of the difference if this part is missing.
     fn as_gap(&self) -> (Rule, String) {
         match self {
-            RunningPart::Quorum => (rules::UNREAD_NODES.with(rules::CONTROLLERS), "the quorum".to_owned()),
+            RunningPart::Quorum => {
+                (rules::UNREAD_NODES.about("controllers").with(rules::CONTROLLERS), "the quorum".to_owned())
+            }
             RunningPart::Groups => (rules::UNREAD_GROUP.about("*"), "groups".to_owned()),
             RunningPart::Group(name) => (rules::UNREAD_GROUP.about(name), format!("group {name}")),
             RunningPart::Topic(name) => (rules::UNREAD_TOPICS.about(name), format!("topic {name}")),
@@ -181,10 +183,12 @@ pub fn add_missing_servers(inventory: &mut Inventory) {
     let has_unknown_settings = inventory.servers.is_empty();
     let server = |id: i32, roles: &str| Server { has_unknown_settings, ..server(id, roles, &[], &location) };
     if inventory.servers.is_empty() {
+        // A broker without replicas is not in the output. That decides a finding only if fewer than three are.
+        let brokers = if used.len() < 3 { rules::BROKERS } else { &[] };
         let reason =
             "the output does not show them, so the scenario has 3 controllers, no racks and its own defaults";
         inventory.remarks.difference(
-            rules::UNREAD_NODES.with(rules::CONTROLLERS).with_defaults(),
+            rules::UNREAD_NODES.about("--describe").with(rules::CONTROLLERS).with(brokers).with_defaults(),
             &location,
             "controllers, racks, settings of brokers",
             reason,

@@ -63,7 +63,7 @@ fn follow_commands(folder: &Folder, commands: &[HelmCommand], candidate: &mut Ca
     let is_local = folder.file(&files::join(&best.chart, "Chart.yaml")).is_some();
     let is_of_bitnami = inputs.render.as_ref().is_some_and(|it| it.contains("bitnami"))
         && files::name(&best.chart) == "kafka";
-    let mut versions = own.iter().filter_map(|it| it.version.as_deref()).map(major_version);
+    let mut versions = own.iter().map(|it| it.version.as_deref().and_then(major_version));
     if let Some(first) = versions.next()
         && versions.all(|other| other == first)
         && is_of_bitnami

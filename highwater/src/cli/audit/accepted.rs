@@ -31,7 +31,7 @@ pub fn read(
 
 /// Returns the paths of the cluster from the folder `home`, and what else has chosen it. So an entry for a small
 /// cluster for development does not excuse the one in production.
-fn cluster_name(args: &AuditArgs, found: Option<PathBuf>, home: &Path) -> Option<String> {
+fn cluster_name(args: &AuditArgs, found: Option<PathBuf>, home: &Path) -> String {
     let home = std::path::absolute(home).unwrap_or_default();
     let relative = |path: &PathBuf| {
         let absolute = std::path::absolute(path).unwrap_or_default();
@@ -39,9 +39,9 @@ fn cluster_name(args: &AuditArgs, found: Option<PathBuf>, home: &Path) -> Option
         if name.is_empty() { ".".to_owned() } else { name }
     };
 
-    let named = args.files.iter().filter(|path| !path.is_dir() && path.as_path() != Path::new("-"));
+    let named = args.files.iter().filter(|path| !path.is_dir());
     let mut words: Vec<String> = found.iter().chain(named).map(relative).collect();
     words.extend(args.cluster.iter().filter(|_| found.is_none()).chain(&args.edits.variant).cloned());
     words.dedup();
-    (!words.is_empty()).then(|| words.join(" "))
+    words.join(" ")
 }

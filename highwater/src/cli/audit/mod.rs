@@ -263,6 +263,19 @@ fn command(args: &AuditArgs, audit: &Audit) -> String {
     words.join(" ") + &args.edits.mutant_arguments()
 }
 
+/// Returns the same audit for rendered files on standard input.
+fn command_for_rendered(args: &AuditArgs, audit: &Audit) -> String {
+    // Rendering replaces all files but the descriptions of topics, which have no extension of their own.
+    let is_description = |path: &&PathBuf| {
+        args.files.len() > 1 && path.is_file() && !::import::Folder::needs(&files::portable_name(path))
+    };
+    let mut inputs = vec![PathBuf::from("-")];
+    inputs.extend(args.files.iter().filter(is_description).cloned());
+
+    let line = command(&AuditArgs { files: inputs, cluster: None, ..args.clone() }, audit);
+    if args.strict { line + " --strict" } else { line }
+}
+
 /// Shows one run, and what the audit makes of it.
 fn replay(args: &AuditArgs, sample: &Sample, fault: &Fault) -> Result<u8, String> {
     let mut file = sample.file(fault).map_err(|error| error.to_string())?;
@@ -341,13 +354,16 @@ fn run(
     let jobs = forecast(args, &first, planned)?.admit(args.seeds.threads(), args.seeds.budget)?;
 
     let elapsed = runner::stopwatch();
-    let (results, ended) = run_faults(args, sample, "runs", jobs, args.seeds.budget)?;
+    let has_finding =
+        |results: &Results| Diagnosis::new(&audit, results.clone(), origins, accepted).count() > 0;
+    let (results, ended) = run_faults(args, sample, "runs", jobs, args.seeds.budget, &has_finding)?;
     let mut diagnosis = Diagnosis::new(&audit, results, origins, accepted);
     let time_left = args.seeds.budget.map(|budget| budget - elapsed());
     let has_time = ended == StopReason::Done && time_left.is_none_or(|seconds| seconds > 0.0);
     if let Some(trial) = diagnosis.trial(&audit).filter(|_| has_time).map(Arc::new)
         && let sample = Sample::new(trial.clone(), args.seed_set().first())
-        && let (repaired, StopReason::Done) = run_faults(args, sample, "runs with remedies", jobs, time_left)?
+        && let (repaired, StopReason::Done) =
+            run_faults(args, sample, "runs with remedies", jobs, time_left, &|_| true)?
     {
         diagnosis.add_trial(&trial, repaired);
     }
@@ -356,6 +372,7 @@ fn run(
         diagnosis: &diagnosis,
         accepted,
         command: command(args, &audit),
+        command_for_rendered: command_for_rendered(args, &audit),
         planned,
         simulated,
         skipped: &args.skip,
@@ -400,6 +417,7 @@ fn run_faults(
     unit: &'static str,
     jobs: usize,
     budget: Option<f64>,
+    has_finding: &dyn Fn(&Results) -> bool,
 ) -> Result<(Results, StopReason), String> {
     let faults = first_sample.faults();
     let count = run_count(args, faults.len());
@@ -437,9 +455,10 @@ fn run_faults(
     let mut results = Results::default();
     let ended = pool::run(count, run_one, jobs, budget, |(fault, seed, run)| {
         bar.inc(1);
-        let should_stop = args.stopping.fail_fast && run.impacts.values().any(|impact| impact.fails());
+        let may_stop = args.stopping.fail_fast && run.impacts.values().any(|impact| impact.fails());
         results.add(fault, seed, run);
-        if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        // An accepted or undecided failure must not end the audit.
+        if may_stop && has_finding(&results) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     bar.finish_and_clear();
     Ok((results, ended.map_err(|error| error.to_string())?))

@@ -50,8 +50,7 @@ pub struct AuditEntry {
 #[derive(Clone, Debug, Default)]
 pub struct AcceptedEntries {
     pub(super) file: String,
-    /// `None` if the cluster has no name, as on standard input.
-    cluster: Option<String>,
+    cluster: String,
     pub(super) entries: Vec<AuditEntry>,
     /// The other clusters that entries name.
     pub(super) other_clusters: BTreeSet<String>,
@@ -59,8 +58,8 @@ pub struct AcceptedEntries {
 
 impl AcceptedEntries {
     /// Reads the entries for a cluster, each of which must have one of the `names`. An error is a complete message.
-    pub fn read(path: &Path, cluster: Option<String>, names: &[&str]) -> Result<AcceptedEntries, String> {
-        let is_own = |entry: &AuditEntry| entry.cluster.is_none() || entry.cluster == cluster;
+    pub fn read(path: &Path, cluster: String, names: &[&str]) -> Result<AcceptedEntries, String> {
+        let is_own = |entry: &AuditEntry| entry.cluster.as_ref().is_none_or(|name| *name == cluster);
         let convert = |mut value: Value, place: EntryPlace| -> Result<AuditEntry, String> {
             // As in a scenario, a single string is accepted in place of a list.
             if let Some(one) = value.get_mut("about").filter(|it| it.is_string()) {
@@ -107,7 +106,7 @@ impl AcceptedEntries {
         let about = Vec::from_iter(id.about.iter().filter(|word| self.find(&id.name, Some(*word)).is_none()));
         let mut keys = vec![format!("\"audit\": {}", json!(id.name))];
         keys.extend((!about.is_empty()).then(|| format!("\"about\": {}", json!(about))));
-        keys.extend(self.cluster.iter().map(|cluster| format!("\"cluster\": {}", json!(cluster))));
+        keys.push(format!("\"cluster\": {}", json!(self.cluster)));
         format!("{{ {}, \"reason\": \"\" }}", keys.join(", "))
     }
 

@@ -105,7 +105,7 @@ impl Diagnosis {
         origins: Origins<'_>,
         accepted: &AcceptedEntries,
     ) -> Diagnosis {
-        let judge = StandingJudge::new(audit, accepted, results.violation.is_some());
+        let judge = StandingJudge::new(audit, accepted, origins, results.violation.is_some());
         let judged = defects(audit, origins).into_iter().map(|defect| judge.of_defect(defect));
         let (open, defects_set_aside): (Vec<_>, Vec<_>) =
             judged.partition(|it| it.standing == Standing::Open);
@@ -129,7 +129,8 @@ impl Diagnosis {
             let repairs = examiner.repairs(subject, &faults);
             let is_open =
                 |run: &&Run| !repairs.iter().any(|repair| repair.weakness.explains(&audit.faults[run.fault]));
-            unexplained.extend(worst(diagnosis.results.failing(subject).filter(is_open)).cloned());
+            let runs = Vec::from_iter(diagnosis.results.failing(subject).filter(is_open).cloned());
+            unexplained.extend((!runs.is_empty()).then_some(runs));
             repairs.into_iter().for_each(|repair| diagnosis.add(&judge, subject, repair));
         }
         diagnosis.add_dependents(&judge, unexplained);
@@ -189,7 +190,7 @@ impl Diagnosis {
     }
 
     /// Adds each subject to the first finding that has its worst fault and that it can depend on.
-    fn add_dependents(&mut self, judge: &StandingJudge<'_>, mut runs: Vec<Run>) {
+    fn add_dependents(&mut self, judge: &StandingJudge<'_>, mut runs_by_subject: Vec<Vec<Run>>) {
         let mut findings_of: BTreeMap<Subject, Vec<usize>> = BTreeMap::new();
         for (index, finding) in self.findings.iter().enumerate() {
             finding
@@ -199,11 +200,21 @@ impl Diagnosis {
         }
 
         // A subject comes after those on which it depends.
-        runs.sort_by(|a, b| a.subject.cmp(&b.subject));
-        for run in runs {
-            let needed = dependencies(judge.audit, &run);
-            let candidates = needed.iter().filter_map(|subject| findings_of.get(subject)).flatten().copied();
-            let cause = candidates.filter(|index| self.findings[*index].faults.contains(&run.fault)).min();
+        runs_by_subject.sort_by(|a, b| a[0].subject.cmp(&b[0].subject));
+        for runs in runs_by_subject {
+            let is_set_aside = |index: usize| self.findings[index].standing != Standing::Open;
+            let cause_of = |run: &Run| {
+                let needed = dependencies(judge.audit, run);
+                let candidates =
+                    needed.iter().filter_map(|subject| findings_of.get(subject)).flatten().copied();
+                candidates
+                    .filter(|index| self.findings[*index].faults.contains(&run.fault))
+                    .min_by_key(|index| (is_set_aside(*index), *index))
+            };
+            // An accepted single voter must not excuse a topic that also fails when a broker dies.
+            let counting = runs.iter().filter(|run| !cause_of(run).is_some_and(is_set_aside));
+            let run = worst(counting).or_else(|| worst(&runs)).expect("each subject has a run").clone();
+            let cause = cause_of(&run);
 
             let own = findings_of.entry(run.subject.clone()).or_default();
             match cause {

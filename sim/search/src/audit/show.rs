@@ -24,6 +24,8 @@ pub struct Summary<'a> {
     pub accepted: &'a AcceptedEntries,
     /// The user's command line, without `--seeds` and the options for output.
     pub command: String,
+    /// The same, with standard input in place of the files that a tool renders.
+    pub command_for_rendered: String,
     /// The number of runs that were planned.
     pub planned: u64,
     /// What the first seed has simulated.

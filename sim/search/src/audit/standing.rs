@@ -7,10 +7,11 @@
 use std::collections::BTreeSet;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
-use scenario::origin::Item;
+use scenario::origin::{Item, Origin};
 use scenario::{Caveat, ClusterFact};
 
 use crate::audit::accepted::{AcceptedEntries, FindingId, UNNAMED};
+use crate::audit::edits::Origins;
 use crate::audit::faults::Fault;
 use crate::audit::plan::Audit;
 use crate::audit::results::{Effect, Run, Subject};
@@ -65,13 +66,21 @@ pub struct JudgedCaveat {
 pub struct StandingJudge<'a> {
     pub audit: &'a Audit,
     accepted: &'a AcceptedEntries,
+    origins: Origins<'a>,
+    /// The places of `default.replication.factor`, which are also those of a topic that inherits it.
+    default_replicas: Vec<Origin>,
     pub differences: Vec<JudgedCaveat>,
     /// True if a guarantee was violated, or Highwater itself failed. No file can excuse that.
     has_violation: bool,
 }
 
 impl<'a> StandingJudge<'a> {
-    pub fn new(audit: &'a Audit, accepted: &'a AcceptedEntries, has_violation: bool) -> StandingJudge<'a> {
+    pub fn new(
+        audit: &'a Audit,
+        accepted: &'a AcceptedEntries,
+        origins: Origins<'a>,
+        has_violation: bool,
+    ) -> StandingJudge<'a> {
         let judge = |caveat: &Caveat| {
             let id = FindingId::of_caveat(caveat);
             let standing =
@@ -79,7 +88,8 @@ impl<'a> StandingJudge<'a> {
             JudgedCaveat { caveat: caveat.clone(), id, standing }
         };
         let differences = audit.scenario.differences.iter().map(judge).collect();
-        StandingJudge { audit, accepted, differences, has_violation }
+        let default_replicas = origins(&Item::Setting(DEFAULT_REPLICAS.to_owned()));
+        StandingJudge { audit, accepted, origins, default_replicas, differences, has_violation }
     }
 
     pub fn of_defect(&self, caveat: Caveat) -> JudgedCaveat {
@@ -134,18 +144,20 @@ impl<'a> StandingJudge<'a> {
         };
         let (name, about) = match *weakness {
             Weakness::TooFewBrokers if self.brokers() == 1 => ("one-broker", None),
-            Weakness::TooFewBrokers => ("too-few-brokers", None),
+            Weakness::TooFewBrokers => return FindingId::new("too-few-brokers", Some(&name_of(subject))),
             Weakness::SmallQuorum if voters == 1 => ("one-voter", None),
             Weakness::SmallQuorum => ("too-few-voters", None),
-            Weakness::Zones => ("uneven-zones", None),
+            Weakness::Zones => return FindingId::new("uneven-zones", Some(&name_of(subject))),
             Weakness::EphemeralStorage => ("ephemeral-storage", None),
-            Weakness::SlowFailover(_) => ("slow-failover", None),
+            Weakness::SlowFailover(ms) => {
+                return FindingId::new("slow-failover", Some(&format!("{SESSION_TIMEOUT}={ms}")));
+            }
             Weakness::Replicas { setting, count: 1 } => ("one-replica", topic.or(setting)),
             Weakness::Replicas { setting, count } if count > self.brokers() => {
                 (TOO_MANY_REPLICAS, topic.or(setting))
             }
             Weakness::Replicas { setting, .. } => ("too-few-replicas", topic.or(setting)),
-            Weakness::MinIsr { setting, .. } => ("no-spare-replica", setting.or(topic)),
+            Weakness::MinIsr { setting, .. } => ("no-spare-replica", topic.or(setting)),
             Weakness::UncleanElections { .. } => ("unclean-election", topic.or(Some(UNCLEAN))),
         };
         FindingId::new(name, about)
@@ -200,6 +212,11 @@ impl<'a> StandingJudge<'a> {
             Subject::Topic(name) if self.audit.is_default_topic(name) => {
                 vec![setting(DEFAULT_REPLICAS), setting("auto.create.topics.enable")]
             }
+            Subject::Topic(name)
+                if (self.origins)(&Item::Replicas(name.clone())) == self.default_replicas =>
+            {
+                vec![ClusterFact::Topic(name.clone()), setting(DEFAULT_REPLICAS)]
+            }
             Subject::Topic(name) => vec![ClusterFact::Topic(name.clone())],
             Subject::Group(_) => Vec::from_iter(replication_setting(GROUP_TOPIC).map(setting)),
             Subject::Transactions => Vec::from_iter(replication_setting(TRANSACTION_TOPIC).map(setting)),
@@ -219,13 +236,16 @@ fn id_of_effect(run: &Run) -> FindingId {
         Effect::LongOutage => "long-outage",
         Effect::Unharmed => unreachable!("only failures are judged"),
     };
-    let about = match &run.subject {
+    FindingId::new(name, Some(&name_of(&run.subject)))
+}
+
+fn name_of(subject: &Subject) -> String {
+    match subject {
         Subject::Cluster => "cluster".to_owned(),
         Subject::Topic(name) => format!("topic:{name}"),
         Subject::Group(name) => format!("group:{name}"),
         Subject::Transactions => "transactions".to_owned(),
-    };
-    FindingId::new(name, Some(&about))
+    }
 }
 
 fn setting(name: &str) -> ClusterFact {

@@ -11,7 +11,7 @@ use crate::audit::findings::Finding;
 use crate::audit::results::Subject;
 use crate::audit::show::Summary;
 use crate::audit::standing::{JudgedCaveat, Standing};
-use crate::audit::verdict::{AuditVerdict, pipeline};
+use crate::audit::verdict::AuditVerdict;
 
 impl Summary<'_> {
     /// Returns a case for each finding, for each difference, and for each subject that passes.
@@ -82,9 +82,9 @@ impl Summary<'_> {
             ("difference: ", DIFFERENCE_WARNING)
         };
         let mut warning = of_caveat(caveat, rule);
-        warning
-            .detail
-            .extend(caveat.render.iter().map(|it| format!("\nAudit the rendered files: {}", pipeline(it))));
+        warning.detail.extend(
+            caveat.render.iter().map(|it| format!("\nAudit the rendered files: {}", self.pipeline(it))),
+        );
         self.judged_case(prefix, warning, id, standing, Outcome::Warned)
     }
 

@@ -184,7 +184,7 @@ impl<'a> Summary<'a> {
 
         let commands: BTreeSet<&str> = unread.iter().filter_map(|caveat| caveat.render.as_deref()).collect();
         lines.extend((!commands.is_empty()).then(|| "Audit the rendered files instead:".to_owned()));
-        lines.extend(commands.into_iter().map(|command| format!("  {}", pipeline(command))));
+        lines.extend(commands.into_iter().map(|command| format!("  {}", self.pipeline(command))));
         lines.extend(self.undecided_line());
         lines
     }
@@ -214,9 +214,9 @@ impl<'a> Summary<'a> {
         }
         text
     }
-}
 
-/// Returns the command that audits the output of another.
-pub fn pipeline(render: &str) -> String {
-    format!("{render} | highwater audit -")
+    /// Returns the command that audits the output of another.
+    pub(super) fn pipeline(&self, render: &str) -> String {
+        format!("{render} | {}", self.command_for_rendered)
+    }
 }

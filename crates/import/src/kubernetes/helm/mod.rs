@@ -111,10 +111,13 @@ pub fn read(files: &[Rc<Node>], major: Option<u32>, inventory: &mut Inventory) -
     let has_old_key =
         OLD_KEYS.iter().map(|(key, ..)| *key).chain(["replicaCount"]).any(|key| at(&values, key).is_some());
     let is_old = major.map_or(has_old_key && !is_new, |major| major < FIRST_WITH_TWO_SETS);
+    let mut older_keys =
+        old_setting_keys().map(|(key, _)| key).chain(["persistence", "zookeeper", "externalZookeeper"]);
+    let may_be_old = !is_new && older_keys.any(|key| at(&values, key).is_some());
     let mut chart = Chart { values: &values, major, is_old, inventory };
     match major {
         Some(major) => chart.check_generation(major),
-        None => chart.remark_on_unknown_version(has_old_key),
+        None => chart.remark_on_unknown_version(has_old_key || may_be_old),
     }
     if chart.is_old {
         chart.read_before_24()?
