@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
-use reports::plain::{counted, thousands};
+use reports::plain::thousands;
 use scenario::{Client, ClientKind, Duration, LoadError, Scenario, ScenarioFile, SettingOwner, Topic};
 use serde_json::{Value, json};
 
@@ -20,6 +20,8 @@ use crate::remedy::{Change, replicas};
 
 /// The group that reads all topics if the scenario has none.
 const DEFAULT_GROUP: &str = "any-group";
+/// The virtual time after which a run is ended.
+pub(super) const RUN_LIMIT_HOURS: u64 = 24;
 
 /// The topics of each group.
 type GroupTopics = BTreeMap<String, BTreeSet<String>>;
@@ -36,12 +38,12 @@ pub enum AuditError {
     )]
     ClientSetting(String),
     #[error(
-        "error: {name}: the cluster is too large to audit: a run needs at least {} partitions for {} that differ, and the limit is {}\n  \
-         = help: audit a part of the topics at a time, or remove settings such as retention.ms from a copy, since equal topics are simulated once\n  \
+        "error: {name}: the cluster is too large to audit: a run needs at least {} {unit} even without the equal ones, and the limit is {}\n  \
+         = help: audit a part of the topics at a time, or make more of them equal in a copy, in their settings and numbers of partitions\n  \
          = help: `highwater import` writes your files as a scenario, in which you can edit \"topics\"",
-        thousands(*.partitions), counted(*.topics, "topic"), thousands(*.limit)
+        thousands(*.count), thousands(*.limit)
     )]
-    TooLarge { name: String, topics: u64, partitions: u64, limit: u64 },
+    TooLarge { name: String, count: u64, unit: &'static str, limit: u64 },
     #[error(transparent)]
     Invalid(#[from] LoadError),
 }
@@ -290,7 +292,7 @@ impl Audit {
             "clients": clients,
             "steps": steps,
             "finally": { "expect": expectations },
-            "limit": "24h",
+            "limit": format!("{RUN_LIMIT_HOURS}h"),
         })
     }
 

@@ -240,7 +240,12 @@ fn only_unequal_topics_count_towards_the_limit() {
     (0..110_usize)
         .for_each(|index| document["topics"][index]["config"] = json!({ "retention.ms": 1000 + index }));
     let refusal = check(&document).err().unwrap().to_string();
-    assert!(refusal.contains("11,000 partitions for 110 topics") && refusal.contains("help:"), "{refusal}");
+    assert!(refusal.contains("11,000 partitions") && refusal.contains("help:"), "{refusal}");
+
+    // No run lasts for a day.
+    (0..110_usize)
+        .for_each(|index| document["topics"][index]["config"]["retention.ms"] = json!(86_400_000 + index));
+    assert_eq!(check(&document).unwrap().size().topics, 1);
 }
 
 #[test]

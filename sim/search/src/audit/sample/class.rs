@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::exposure::Brokers;
 use crate::audit::faults::Fault;
-use crate::audit::plan::{Audit, Grouping};
+use crate::audit::plan::{Audit, Grouping, RUN_LIMIT_HOURS};
 use crate::audit::settings::is_internal;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -13,7 +13,7 @@ struct ClassKey<'a> {
     replication_factor: i16,
     is_assigned: bool,
     is_idle: bool,
-    config: Vec<(&'a String, &'a String)>,
+    config: Vec<(&'a str, &'a str)>,
     /// Set for an internal topic and for the default topic, which are like no other.
     name: Option<&'a str>,
 }
@@ -29,12 +29,21 @@ pub fn classes(audit: &Audit) -> Vec<Vec<usize>> {
             replication_factor: *replication_factor,
             is_assigned: assignment.is_some(),
             is_idle: audit.idle_topics.contains(name),
-            config: config.iter().collect(),
+            config: config.iter().map(|(name, value)| (name.as_str(), in_effect(name, value))).collect(),
             name: (is_internal(name) || audit.is_default_topic(name)).then_some(name.as_str()),
         };
         classes.entry(key).or_default().push(index);
     }
     classes.into_values().collect()
+}
+
+/// Returns the value of a setting as far as a run can tell. Real topics often differ only in their retention.
+fn in_effect<'a>(name: &str, value: &'a str) -> &'a str {
+    const FOREVER: &str = "-1";
+    const HOUR_MS: u64 = 3_600_000;
+    let outlasts_run =
+        name == "retention.ms" && value.parse().is_ok_and(|ms: u64| ms >= RUN_LIMIT_HOURS * HOUR_MS);
+    if outlasts_run { FOREVER } else { value }
 }
 
 /// Returns the indexes of the faults that need a run, each with those of the faults that would only repeat it.

@@ -106,13 +106,15 @@ impl Brokers {
 
     /// Returns, for each placed topic, the position of the first one that has the same exposure to a domain.
     pub fn first_equal(&self, placements: &Placements, domain: &Domain) -> Vec<usize> {
-        // A leader applies its own settings, such as min.insync.replicas before Kafka 4.1. So partitions are comparable
-        // only if their leaders have the same settings, and their next leaders too.
+        // Each broker applies its own settings, such as min.insync.replicas before Kafka 4.1. So partitions are comparable
+        // only if their brokers have the same settings, in the order in which they would lead.
         let mut leaderships = BTreeMap::new();
         let of_list = |replicas: &Vec<i32>| {
             let leader = replicas[0];
-            let next = replicas[1..].iter().find(|id| !domain.0.contains(id)).unwrap_or(&leader);
-            let leadership = number(&mut leaderships, [leader, *next].map(|id| self.profile(id).settings));
+            let mut order = replicas.clone();
+            order[1..].sort_by_key(|id| domain.0.contains(id));
+            let leadership =
+                number(&mut leaderships, Vec::from_iter(order.iter().map(|id| self.profile(*id).settings)));
 
             let lost = replicas.iter().filter(|id| domain.0.contains(id)).count();
             let most_with_leader = if domain.0.contains(&leader) { lost } else { 0 };

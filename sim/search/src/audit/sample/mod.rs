@@ -28,8 +28,10 @@ use crate::audit::settings::is_internal;
 use exposure::{Brokers, Domain};
 use placement::{ALWAYS_SIMULATED, Placements};
 
-/// The most partitions of a run. An audit of three nodes then takes minutes, and that of a dozen an hour.
+/// The most partitions of a run. An audit of three nodes then takes minutes, and more nodes need more runs.
 const MAX_PARTITIONS: usize = 10_000;
+/// The most topics and groups of a run, each of which has a client.
+const MAX_CLIENTS: usize = 2_000;
 
 /// The part of an audit's cluster that the runs of one seed simulate. It does not depend on `--skip`, which the command
 /// that replays a run leaves out.
@@ -59,10 +61,16 @@ impl Sample {
         let classes = class::classes(&audit);
         let fewest =
             |class: &Vec<usize>| ALWAYS_SIMULATED.min(audit.scenario.topics[class[0]].partitions as usize);
-        SampleSize { topics: classes.len(), partitions: classes.iter().map(fewest).sum() }.check(&audit)?;
+        check_limit(&audit, classes.iter().map(fewest).sum(), MAX_PARTITIONS, "partitions")?;
 
         let sample = Sample::of_classes(audit, &classes, seed);
-        sample.size().check(&sample.audit)?;
+        check_limit(&sample.audit, sample.size().partitions, MAX_PARTITIONS, "partitions")?;
+        check_limit(
+            &sample.audit,
+            sample.topics.len() + sample.groups.len(),
+            MAX_CLIENTS,
+            "topics and groups",
+        )?;
         Ok(sample)
     }
 
@@ -234,17 +242,14 @@ pub struct SampleSize {
     pub partitions: usize,
 }
 
-impl SampleSize {
-    fn check(self, audit: &Audit) -> Result<(), AuditError> {
-        if self.partitions <= MAX_PARTITIONS {
-            return Ok(());
-        }
-
-        Err(AuditError::TooLarge {
-            name: audit.scenario.name.clone(),
-            topics: self.topics as u64,
-            partitions: self.partitions as u64,
-            limit: MAX_PARTITIONS as u64,
-        })
+fn check_limit(audit: &Audit, count: usize, limit: usize, unit: &'static str) -> Result<(), AuditError> {
+    if count <= limit {
+        return Ok(());
     }
+    Err(AuditError::TooLarge {
+        name: audit.scenario.name.clone(),
+        count: count as u64,
+        unit,
+        limit: limit as u64,
+    })
 }
