@@ -126,7 +126,6 @@ fn values_that_are_not_modelled_are_differences() {
     let top = "fullnameOverride: events";
     let config = "{ default.replication.factor: 3 }";
     let edits = [
-        (top, "replicaCount: 1", "before version 24"),
         (top, "image: { repository: apache/kafka }", "not Bitnami's"),
         (
             top,
@@ -148,6 +147,12 @@ fn values_that_are_not_modelled_are_differences() {
         ("name: TZ", "name: KAFKA_EXTRA_FLAGS", "KAFKA_EXTRA_FLAGS"),
     ];
     check_edits(HELM, "Difference", &edits);
+
+    let mixed = imported(&[("k.yaml", &HELM.replace(top, "replicaCount: 1"))]).unwrap();
+    assert_caveats(
+        &mixed,
+        &[("Difference", "the version of the chart"), ("Difference", "before version 24")],
+    );
 }
 
 #[test]

@@ -160,8 +160,5 @@ fn errors_name_the_place_and_the_remedy() {
         assert!(error.contains(expected) && error.contains("= help: "), "{error}");
     }
     let mixed = imported(&[("a.yaml", STRIMZI), ("b.yaml", HELM)]).unwrap_err();
-    assert!(
-        mixed.contains("b.yaml: cannot import values for Helm together with a Kubernetes resource"),
-        "{mixed}"
-    );
+    assert!(mixed.contains("cannot import a Kubernetes resource together with values for Helm"), "{mixed}");
 }

@@ -633,6 +633,8 @@ fn topics(values: &Rc<Node>, inventory: &mut Inventory) -> Result<(), ImportErro
     let replication_factor = number(values, "provisioning.replicationFactor", u32::MAX)?.unwrap_or(1);
     for item in at(values, "provisioning.topics").map_or(Vec::new(), Node::items) {
         let name = text(&item, "name")?.unwrap_or_default();
+        let reason = "decides the topic's replicas, and was not read";
+        doubt(rules::UNREAD_KEY.of_topic(name), &item, "replicaAssignment", reason, &mut inventory.remarks);
         inventory.topics.push(Topic {
             partitions: number(&item, "partitions", u32::MAX)?.or(Some(partitions)),
             replication_factor: number(&item, "replicationFactor", u32::MAX)?.or(Some(replication_factor)),
