@@ -11,7 +11,7 @@ import pytest
 
 # Counts the orders of each key. Its arguments name its mistakes and its habits.
 SERVICE = """
-import json, os, signal, sys
+import json, os, signal, socket, sys
 from confluent_kafka import Consumer, Producer
 
 has = sys.argv.__contains__
@@ -42,10 +42,10 @@ while not stopping:
     expected[message.partition()] = message.offset() + 1
     if message.value() is None and not has("parses-null"):
         counts.pop(message.key(), None)
-        producer.produce("invoices", None, message.key(), headers=message.headers()) if not transactional else None
+        producer.produce("invoices", None, message.key(), headers=message.headers())
         continue
 
-    result = {"order": json.loads(message.value())["id"]}
+    result = {"order": json.loads(message.value())["id"], "signed": socket.gethostname()}
     counts[message.key()] = counts.get(message.key(), 0) + 1
     if has("counts"):
         result["count"] = counts[message.key()]

@@ -160,7 +160,7 @@ impl Reference {
             return None;
         }
         let mut doubts = self.comparison.doubts(&run.setup, run.outcomes(), &self.models);
-        doubts.retain(|doubt| self.can_settle(run, doubt));
+        doubts.retain(|doubt| self.can_settle(run, doubt) && !names_instance(run, &doubt.aspect));
 
         // The first difference in an aspect is the cheapest to settle, and often settles the rest.
         let mut differing = BTreeSet::new();
@@ -286,4 +286,18 @@ impl Reference {
     fn count_for_faults(&self, run: &Run) -> u32 {
         self.setup.inputs_in(run.last_fault_seconds() + INPUT_AFTER_FAULT)
     }
+}
+
+/// Returns true for a field with the host's name, which is `billing` in the reference and `billing.1` beside a second instance.
+fn names_instance(run: &Run, aspect: &Aspect) -> bool {
+    let Aspect::Field(field) = aspect else { return false };
+    if !run.has(FaultKind::SecondInstance) {
+        return false;
+    }
+
+    let host = format!("{}.1", run.setup.options.name);
+    let results = run.outcomes().inputs.iter().filter_map(|input| input.contents.get(&field.place)).flatten();
+    results
+        .flat_map(|result| result.0.iter())
+        .any(|(name, value)| *name == field.name && value.contains(&host))
 }

@@ -3,10 +3,11 @@
 
 use serde_json::{Value, json};
 
-use super::writer::{FaultWriter, GRACE};
+use super::writer::{FaultWriter, GRACE, READING};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::json::{extend, seconds};
+use crate::options::http::CALLER;
 use crate::options::names::{TOMBSTONES, UPSTREAM, numbered};
 use crate::options::part::{Draft, Feed, Source};
 use crate::setup::Setup;
@@ -177,23 +178,34 @@ impl FaultWriter<'_> {
     pub(super) fn second_instance(&mut self) {
         let second = self.setup.instance_name(2);
         let keeps_running = json!({ "client": second, "starts": { "at_most": MAX_STARTS_OF_SECOND } });
-        let reads = json!({ "client": second, "received": { "at_least": 1 } });
-        let late_join =
-            seconds((LATE_JOIN_SECONDS + self.setup.observed.pace.start + self.time_for_all_keys()).ceil());
-        self.steps.extend([
-            json!({ "start": second }),
-            json!({ "expect": keeps_running, "for": JOIN_TIME }),
-            // A standby gets no input.
-            json!({ "expect": reads, "within": late_join, "optional": true }),
-            json!({ "expect": keeps_running }),
-        ]);
+        self.steps.push(json!({ "start": second }));
+        self.steps.push(json!({ "expect": keeps_running, "for": JOIN_TIME }));
+
+        // A standby gets no input, so this wait may be in vain.
+        let late_join = LATE_JOIN_SECONDS + self.setup.observed.pace.start + self.time_for_all_keys();
+        self.await_input_of(&second, late_join.ceil());
+        self.steps.push(json!({ "expect": keeps_running }));
         self.wait(&seconds(OVERLAP_SECONDS.max(self.time_for_all_keys())));
 
         self.steps.push(json!({ "stop": second, "wait": false }));
         // With `--same-state`, input lasts until shortly after the last such wait. Stale state shows only with more.
-        self.steps.push(json!({ "expect": reads, "optional": true }));
+        self.await_input_of(&self.setup.instance_name(1), 1.0);
         self.wait(GRACE);
         self.steps.push(json!({ "kill": second }));
+    }
+
+    fn await_input_of(&mut self, instance: &str, within: f64) {
+        if self.setup.options.consumes() {
+            let reads = json!({ "client": instance, "received": { "at_least": 1 } });
+            self.steps.push(json!({ "expect": reads, "within": seconds(within), "optional": true }));
+            return;
+        }
+
+        let request =
+            json!({ "api": "HttpRequest", "from": CALLER, "to": instance, "do": { "delay": "1ms" } });
+        self.intercept(READING, request);
+        self.await_hit(READING, within);
+        self.release(READING);
     }
 
     /// Returns the seconds in which each key gets an input.

@@ -193,7 +193,8 @@ impl FaultKind {
             KillAtStart if options.warms_up => Some("a start without --warm-up"),
             SecondInstance if options.instances > 1 => Some("--instances 1"),
             BrokerDown | LeaderChange if !options.has_delivery() => Some("--from TOPIC or --to TOPIC"),
-            Rebalance | SecondInstance | Tombstone if !options.consumes() => Some(NEEDS_INPUT),
+            SecondInstance if !options.has_input() => Some(NEEDS_INPUT),
+            Rebalance | Tombstone if !options.consumes() => Some(NEEDS_INPUT),
             Tombstone if (0..options.from.len()).all(|source| options.input.tombstones(source).is_none()) => {
                 Some("a --key with a placeholder")
             }
