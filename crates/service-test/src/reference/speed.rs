@@ -32,6 +32,8 @@ const ORDINARY_SECONDS: f64 = 42.0;
 const BATCH_WAIT: f64 = 480.0;
 /// A pause in which a slow program could handle this many inputs shows that it takes batches.
 const MIN_BATCH: f64 = 5.0;
+/// Automatic commits and the runs of a results command make steady work look like batches up to this far apart.
+const SAMPLING_SECONDS: f64 = 10.0;
 /// Delays up to this many seconds come from polling and from the network.
 const JITTER: f64 = 1.0;
 /// A queue has at least this share of all inputs. Fewer late ones may be retries.
@@ -126,7 +128,7 @@ impl Speed {
         if (self.has_queue || was_busy) && bearable < known.rate {
             pace.is_slow = true;
             pace.rate = bearable;
-            if was_busy || self.pause > JITTER && self.pause * throughput >= MIN_BATCH {
+            if was_busy || self.pause > SAMPLING_SECONDS && self.pause * throughput >= MIN_BATCH {
                 pace.within = pace.within.max(BATCH_WAIT);
             }
         } else if pauses {
