@@ -146,8 +146,14 @@ pub fn pinned_zones(
         zones.push(zone);
     }
     if zones.len() > 1 && spread_constraint(Some(pod), labels).is_none() {
+        // The zones are known, and an even spread is the best case. So no failure rests on this assumption.
         let reason = "no constraint spreads the pods over its zones, but they are taken to be spread evenly";
-        inventory.remarks.difference(rules::ASSUMED_ZONES, &pod.location(), "the node affinity", reason);
+        inventory.remarks.difference(
+            rules::ASSUMED_PLACEMENT.about("nodeAffinity"),
+            &pod.location(),
+            "the node affinity",
+            reason,
+        );
     }
     zones
 }
