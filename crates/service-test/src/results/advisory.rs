@@ -78,7 +78,13 @@ pub fn has_exited_at_tombstone(run: &Run) -> bool {
 
 /// Returns true if only the final state is wrong. A correct service may keep offsets there, to detect duplicates.
 fn may_store_offsets(run: &Run) -> bool {
+    // Such a service may commit nothing to Kafka, or stay one short in each partition. One that stops halfway has stalled.
+    let inputs = &run.outcomes().inputs;
+    let uncommitted = inputs.iter().filter(|input| !input.is_committed).count();
+    let partitions = run.setup.options.partitions as usize * run.setup.options.from.len();
+
     run.has_failed()
+        && (uncommitted == inputs.len() || uncommitted <= partitions)
         && !run.setup.options.chosen.contains(&FaultKind::OffsetGaps)
         && Finding::all_of(run).iter().all(|finding| finding.name == Checker::DifferentState.name())
 }
