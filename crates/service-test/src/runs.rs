@@ -246,9 +246,11 @@ impl Run {
             let has_fired = |trigger: &Option<usize>| {
                 trigger.map_or(is_reached, |position| self.has_hit(first + position))
             };
+            let probe = script.early_commit_probe.and_then(|position| steps.get(first + position));
             outcomes.push(EpisodeOutcome {
                 fired: script.triggers.iter().map(has_fired).collect(),
                 seconds: start..end,
+                needs_kill: probe.is_some_and(|step| step.held.is_some() && !step.gave_up),
                 faults_end: start_of(first + script.steps.len()),
                 found_working: !steps.iter().skip(first).take(script.preamble).any(|step| step.gave_up),
             });

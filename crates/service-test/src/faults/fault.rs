@@ -51,6 +51,8 @@ pub enum Ending {
     Kill,
     Stop,
     Rebalance,
+    /// The run only looks whether the program has committed past a result. If so, the gate repeats it with a kill.
+    DeferredKill,
 }
 
 impl Fault {
@@ -140,7 +142,7 @@ impl Fault {
             Extent::UntilGivenUp => format!(" for up to {} minutes", LONG_OUTAGE_SECONDS / 60.0),
         };
         let ending = match self.ending {
-            Ending::None => "",
+            Ending::None | Ending::DeferredKill => "",
             Ending::Kill => ", and then the program is killed",
             Ending::Stop => ", and then the program gets SIGTERM",
             Ending::Rebalance => ", and on through a rebalance",

@@ -19,12 +19,17 @@ use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::{Ending, Fault};
 use crate::faults::table::{InGate, Row, rows_of};
+use crate::faults::target::Target;
 use crate::setup::Setup;
+use crate::setup::model::Model;
+use crate::setup::observed::Expected;
 use crate::setup::rhythm::MAX_INTERVAL;
 use crate::setup::setting::Setting;
 
 /// The most faults in one run. Further ones would save little, and leave cores idle.
-const MAX_CHECKS_PER_RUN: usize = 8;
+const MAX_CHECKS_PER_RUN: usize = 12;
+/// The start of a JVM costs as much as minutes of faults.
+const MAX_CHECKS_PER_JVM_RUN: usize = 24;
 /// The seeds of runs with several faults.
 pub const LONG_SEEDS: Range<u64> = 1001..3001;
 
@@ -78,7 +83,7 @@ fn rank(check: &Episode) -> Rank {
         _ if check.restarts_program() => Rank::Restarts,
         // Many programs exit when they lose their database or their group.
         DependencyKill | DbKillInCommit | LostDbAck | DbError | StubError | LostStubResponse | LongOutage
-        | Pause => Rank::MayRestart,
+        | KillInOutage | Pause => Rank::MayRestart,
         _ => Rank::Other,
     }
 }
@@ -107,7 +112,39 @@ pub fn checks(setup: &Setup) -> Vec<Episode> {
         checks.extend(rows_of(kind).flat_map(in_gate).zip(seeds).map(check));
     }
     checks.sort_by_key(seed);
+    defer_kills(setup, &mut checks);
     checks
+}
+
+/// A kill at a held write costs a start and a session, and hides whether the program recovers by itself. It can lose a
+/// result only if the program has committed past it. One kill stays, for a program that also keeps its progress in files.
+fn defer_kills(setup: &Setup, checks: &mut [Episode]) {
+    // After a write has timed out, only a kill keeps later ones from overtaking it.
+    if !shows_early_commits(setup) || setup.options.ordered {
+        return;
+    }
+    let holds_write =
+        |fault: &&mut Fault| matches!(fault.target, Target::Writes(_)) && fault.ending == Ending::Kill;
+    for fault in checks.iter_mut().flat_map(|check| &mut check.faults).filter(holds_write).skip(1) {
+        fault.ending = Ending::DeferredKill;
+    }
+}
+
+/// Returns true if a run can tell whether the program has marked an unfinished input as done.
+fn shows_early_commits(setup: &Setup) -> bool {
+    let needs_each_result =
+        matches!(&setup.observed.expected, Expected::Results(models) if models.iter().all(Model::is_uniform));
+    needs_each_result
+        && setup.options.dependencies.all.is_empty()
+        && setup.options.consumes()
+        && setup.groups().len() == 1
+}
+
+/// Returns a check with the kill that was deferred.
+pub fn with_kill(check: &Episode) -> Episode {
+    let mut check = check.clone();
+    check.faults[0].ending = Ending::Kill;
+    check
 }
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.
@@ -146,18 +183,18 @@ pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
         return alone(checks);
     }
 
+    let most = if setup.options.jvm.is_used { MAX_CHECKS_PER_JVM_RUN } else { MAX_CHECKS_PER_RUN };
     let mut sorted = checks.to_vec();
     sorted.sort_by_key(|check| (family(setup, check), rank(check)));
     let mut runs = Vec::new();
     for members in sorted.chunk_by(|one, next| family(setup, one) == family(setup, next)) {
-        let is_advisory = members.iter().all(|check| setup.is_advisory(check.faults[0].kind));
-        if family(setup, &members[0]) == Family::Advisory && !is_advisory {
+        if family(setup, &members[0]) == Family::Advisory {
             runs.extend(alone(members));
             continue;
         }
 
         let leaders = members.iter().filter(|check| check.meets_start()).count();
-        let count = members.len().div_ceil(MAX_CHECKS_PER_RUN).max(leaders);
+        let count = members.len().div_ceil(most).max(leaders);
         // Dealing them out in turn keeps their order in each run, and gives no run two leaders.
         runs.extend((0..count).map(|first| members[first..].iter().step_by(count).cloned().collect()));
     }
@@ -251,6 +288,7 @@ mod tests {
             seconds: start..start + 10.0,
             faults_end: start + 5.0,
             found_working: true,
+            needs_kill: false,
         };
         let mut outcomes = [10.0, 20.0, 30.0].map(outcome);
         for (starts, expected) in [

@@ -64,6 +64,7 @@ fn trace_after(kind: FaultKind, calls: Vec<CensusEntry>) -> RunTrace {
             seconds: 10.0..30.0,
             faults_end: 15.0,
             found_working: true,
+            needs_kill: false,
         }],
         calls,
         ..RunTrace::default()

@@ -25,6 +25,8 @@ pub struct EpisodeOutcome {
     pub faults_end: f64,
     /// False if it has waited in vain for the program to work before its first fault.
     pub found_working: bool,
+    /// True if its kill was deferred, and the program has committed past the held result.
+    pub needs_kill: bool,
 }
 
 /// The activity of a program in a run that has passed. The requests after a failure are its symptoms, and teach nothing.

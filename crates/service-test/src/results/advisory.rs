@@ -63,14 +63,13 @@ impl Advisory {
         record.unfinished = None;
         record.warnings.clear();
         record.crashes.clear();
-        record.faults.retain(|fault| fault.kind == self.fault);
         record.faults.iter_mut().for_each(|fault| fault.has_fired = true);
         record.advisory = Some(self);
     }
 }
 
 /// Returns true if a run has ended at once, because its program has exited at a tombstone.
-pub fn has_exited_at_tombstone(run: &Run) -> bool {
+fn has_exited_at_tombstone(run: &Run) -> bool {
     run.has_failed()
         && run.result.report.steps.iter().any(StepReport::fails_run)
         && run.fired_faults().iter().map(|fault| fault.kind).eq([FaultKind::Tombstone])

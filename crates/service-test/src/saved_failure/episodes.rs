@@ -166,8 +166,8 @@ impl SavedFault {
 }
 
 fn row_of(fault: &Fault) -> Option<&'static Row> {
-    let is_same =
-        |row: &&Row| (row.outcome, row.extent, row.ending) == (fault.outcome, fault.extent, fault.ending);
+    let ending = if fault.ending == Ending::DeferredKill { Ending::Kill } else { fault.ending };
+    let is_same = |row: &&Row| (row.outcome, row.extent, row.ending) == (fault.outcome, fault.extent, ending);
     rows_of(fault.kind).filter(is_same).find(|row| row.class.admits(&fault.target))
 }
 

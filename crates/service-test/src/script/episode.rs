@@ -16,6 +16,8 @@ pub struct Script {
     pub preamble: usize,
     /// For each fault, the position of its intercept. A fault without one always fires.
     pub triggers: Vec<Option<usize>>,
+    /// The position of the step that looks for a commit past a held result.
+    pub early_commit_probe: Option<usize>,
 }
 
 impl Episode {
@@ -40,7 +42,7 @@ impl Episode {
             true => format!("{}: {}", self.describe(), self.details()).into(),
             false => self.describe().into(),
         };
-        Script { steps, preamble, triggers }
+        Script { steps, preamble, triggers, early_commit_probe: writer.early_commit_probe }
     }
 
     /// A fault of the search is armed as soon as the previous one has fired, so that it meets the retry, and whatever the

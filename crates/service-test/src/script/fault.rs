@@ -21,6 +21,8 @@ const LONGEST_HOLD: f64 = 25.0;
 const RELAY_TIME: &str = "7s";
 /// The longest time in which a batch gathers, in seconds. Heartbeats may wait behind the held fetches.
 const LONGEST_GATHERING: f64 = 5.0;
+/// A commit counts as early once its result has been missing for a second.
+const PROBE_SECONDS: f64 = 2.0;
 
 const REBALANCE: &str = "rebalance";
 const GATHERING: &str = "gathering";
@@ -191,6 +193,10 @@ impl FaultWriter<'_> {
                 self.begin(&rebalance, REBALANCE);
                 self.last(&rebalance, REBALANCE);
                 self.release(REBALANCE);
+            }
+            Ending::DeferredKill => {
+                self.early_commit_probe = Some(self.steps.len());
+                self.await_reaction(&["commits_early"], PROBE_SECONDS);
             }
             Ending::Kill | Ending::None => {}
         }

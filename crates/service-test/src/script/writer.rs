@@ -44,6 +44,8 @@ pub struct FaultWriter<'a> {
     pub meets_start: bool,
     /// The limit of a fault that lasts until the program gives up, in seconds.
     pub longest_outage: f64,
+    /// The position of the step that looks for a commit past a held result.
+    pub early_commit_probe: Option<usize>,
     holds_input: bool,
     drawn_brokers: BTreeMap<String, &'static str>,
 }
@@ -56,6 +58,7 @@ impl<'a> FaultWriter<'a> {
             steps: Vec::new(),
             meets_start: false,
             longest_outage: LONG_OUTAGE_SECONDS,
+            early_commit_probe: None,
             holds_input: false,
             drawn_brokers: BTreeMap::new(),
         }

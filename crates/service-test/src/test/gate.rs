@@ -11,7 +11,6 @@ use super::session::Session;
 use crate::faults::episode::Episode;
 use crate::planner::gate::{self, Doubt};
 use crate::planner::trace::Trial;
-use crate::results::advisory::has_exited_at_tombstone;
 use crate::runs::{Run, Stop};
 use crate::saved_failure::folder::KeptFailure;
 use crate::saved_failure::{RETIMINGS, seed_of_timing};
@@ -173,9 +172,6 @@ impl<'a, 'b> Gate<'a, 'b> {
             return self.judge_alone(check, run);
         }
         let run = if run.has_passed() { self.session.confirm_unshrunk(run)? } else { run };
-        if run.kinds().all(|kind| run.setup.is_advisory(kind)) {
-            return self.judge_advisories(batch, run);
-        }
         if !run.has_passed() {
             self.find_cause(batch, run)?;
             return Ok(VecDeque::new());
@@ -183,8 +179,12 @@ impl<'a, 'b> Gate<'a, 'b> {
 
         let mut together = Vec::new();
         let mut alone = Vec::new();
-        for (check, doubt) in batch.checks.iter().zip(gate::doubts(&run.episode_outcomes(), run.starts())) {
+        let outcomes = run.episode_outcomes();
+        for ((check, outcome), doubt) in
+            batch.checks.iter().zip(&outcomes).zip(gate::doubts(&outcomes, run.starts()))
+        {
             match doubt {
+                _ if outcome.needs_kill => alone.push(gate::with_kill(check)),
                 None => {}
                 Some(Doubt::Repaired) if !batch.is_repetition => together.push(check.clone()),
                 // A run with one fault leaves no doubt, so the repetitions end.
@@ -198,22 +198,12 @@ impl<'a, 'b> Gate<'a, 'b> {
         Ok(self.batches(groups, true))
     }
 
-    /// Records the run of tombstones and a second instance. Returns a run for each check that it has not decided.
-    fn judge_advisories(&mut self, batch: &Batch, run: Run) -> Result<VecDeque<Batch>, Stop> {
-        let undecided: &[Episode] = if run.has_passed() {
-            &[]
-        } else if has_exited_at_tombstone(&run) {
-            &batch.checks[1..]
-        } else {
-            return Ok(self.batches(gate::alone(&batch.checks), true));
-        };
-        self.session.finish(run)?;
-        Ok(self.batches(gate::alone(undecided), true))
-    }
-
     /// Records the verdict of a run with one check, or aims that check again if it has missed.
     fn judge_alone(&mut self, check: &Episode, run: Run) -> Result<VecDeque<Batch>, Stop> {
         let run = self.session.confirm(run)?;
+        if run.has_passed() && run.episode_outcomes()[0].needs_kill {
+            return Ok(self.batches(vec![vec![gate::with_kill(check)]], true));
+        }
         if run.has_passed()
             && run.fired_faults().len() < check.faults.len()
             && let Some(next) = self.coverage.after_miss(check, &run)

@@ -14,13 +14,14 @@ use super::gate::Gate;
 use super::search::Search;
 use super::shrink::{isolate, shrink};
 use super::{Listener, Test};
+use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::Fault;
 use crate::findings;
 use crate::planner::Planner;
 use crate::reference::Reference;
 use crate::results::advice::advice;
-use crate::results::advisory::{Advisory, has_exited_at_tombstone};
+use crate::results::advisory::Advisory;
 use crate::results::record::{AcceptedRun, Basis, RunRecord};
 use crate::results::saved::SavedRun;
 use crate::runs::{Run, Stop};
@@ -225,8 +226,8 @@ impl<'a> Session<'a> {
     /// Saves a run if it shows something that no saved run does.
     fn save(&mut self, run: &Run) -> Option<SavedRun> {
         if Advisory::of(run).is_some() {
-            // Most services exit at a tombstone. Their error says enough, so their gates leave no files.
-            let is_worth_saving = self.is_new_advisory(run) && !has_exited_at_tombstone(run);
+            // Most services fail at a tombstone, so their gates leave no files.
+            let is_worth_saving = self.is_new_advisory(run) && !run.has(FaultKind::Tombstone);
             return is_worth_saving.then(|| SavedRun::new(run, &self.test.executor));
         }
         if run.is_unfinished() {
@@ -293,11 +294,7 @@ impl<'a> Session<'a> {
         let accepted = accepted.map(|entries| AcceptedRun {
             entries,
             reason: line.reason.lines().next().unwrap_or_default().to_owned(),
-            faults: if has_exited_at_tombstone(run) {
-                run.episodes[0].describe()
-            } else {
-                run.describe_faults()
-            },
+            faults: run.describe_faults(),
         });
         line.reason.extend(advice(run).iter().map(|advice| format!("\n{advice}")));
 
