@@ -163,7 +163,7 @@ fn with_topics(mut document: Value, count: usize, definition: Value) -> Value {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn drawn_clusters_have_the_same_findings_without_grouping() {
-    let range = std::env::var_os("AUDIT_DRAWS").map_or("0..2".to_owned(), |text| text.into_string().unwrap());
+    let range = std::env::var_os("AUDIT_DRAWS").map_or("1..3".to_owned(), |text| text.into_string().unwrap());
     let (first, end) = range.split_once("..").expect("AUDIT_DRAWS is a range such as 0..50");
 
     let mut left_out = 0;
