@@ -251,7 +251,8 @@ impl Run {
                 fired: script.triggers.iter().map(has_fired).collect(),
                 seconds: start..end,
                 needs_kill: probe.is_some_and(|step| step.held.is_some() && !step.gave_up),
-                faults_end: start_of(first + script.steps.len()),
+                // A process that starts during the probe has not been through the outage.
+                faults_end: start_of(first + script.early_commit_probe.unwrap_or(script.steps.len())),
                 found_working: !steps.iter().skip(first).take(script.preamble).any(|step| step.gave_up),
             });
             first += script.steps.len();
