@@ -13,17 +13,15 @@ const JAVA_LIBRARIES: &str = "akka. ch.qos. com.fasterxml. com.google. com.mysql
                               redis.clients.";
 
 /// Parts of the frames in which a thread waits for a lock, or for room in a queue. Its state is that of an idle thread.
-const JAVA_BLOCKING_CALLS: [&str; 7] = [
+const JAVA_BLOCKING_CALLS: [&str; 6] = [
     "Queue.put (",
     "Deque.put",
     "Lock.lock (",
     "Lock.lockInterruptibly (",
-    "Semaphore.acquire",
     "Queue.transfer (LinkedTransferQueue",
     "BufferPool.allocate (",
 ];
-const PYTHON_BLOCKING_CALLS: [&str; 4] =
-    ["put (queue.py:", "put (queues.py:", "acquire (locks.py:", "acquire (threading.py:"];
+const PYTHON_BLOCKING_CALLS: [&str; 3] = ["put (queue.py:", "put (queues.py:", "acquire (locks.py:"];
 /// Before Go 1.20, a goroutine has the same state at a mutex as at a `WaitGroup`.
 const GO_BLOCKING_CALLS: [&str; 2] = ["Mutex).Lock (", "Mutex).RLock ("];
 /// An idle goroutine receives or selects. One that sends has a value that nobody takes, such as an error of sarama.

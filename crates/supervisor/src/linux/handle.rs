@@ -19,8 +19,8 @@ use crate::inspection::{StackDump, ThreadState};
 use crate::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
 
 /// Follows any failure of the supervisor's own start. Emulators hide themselves, and each fails at another call.
-const CONTAINERS: &str = "Docker's default seccomp profile is enough, but an emulated amd64 container, as on a Mac \
-                          with Rosetta or QEMU, has no usable ptrace with any options; use an x86-64 machine instead";
+const CONTAINERS: &str = "If this is a container: Docker's default seccomp profile is enough, but an emulated amd64 \
+                          container, as on a Mac with Rosetta or QEMU, has no usable ptrace";
 
 #[derive(Debug)]
 pub struct Handle {
