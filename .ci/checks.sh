@@ -60,7 +60,7 @@ check shell 10 "checked python kcat" "tests/interop/shell/compare --highwater $c
 job merge programs
 # The manual's examples use a database, HTTP, Avro and the search. The nightly has all files of tests.
 check services 20 "checked python $databases" \
-  "tests/interop/services/run $checked test_{command,gate,kernel,verdict}.py 'test_old_files.py::test_old_files[rejected-write]'"
+  "tests/interop/services/run $checked test_{command,gate,kernel,targets,verdict}.py 'test_old_files.py::test_old_files[rejected-write]'"
 # The nightly also has the examples for Spring and the outbox, which take a third of the time.
 check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked 'python/|postgres/|digests'"
 check program-outages 10 "checked $languages" "tests/interop/program-outages --highwater $checked"
@@ -161,7 +161,7 @@ check site 30 "packaged python mdbook page-modules chromium" "
   tools/site/build --binary $packaged --simulator page/highwater.wasm.xz
   tools/site/check"
 check package-budgets 30 "packaged valgrind" ".ci/budget $packaged"
-check services-full 20 "packaged python $databases" "tests/interop/services/run $packaged"
+check services-full 45 "packaged python $databases" "tests/interop/services/run $packaged"
 check package-programs 20 "packaged $languages $databases" "tests/interop/programs --highwater $packaged"
 check wheel-fixtures 10 "packages $languages" "tests/interop/fixtures --wheel $wheel"
 check manual-slow 180 "packaged $languages kcat $databases" ".ci/manual --slow $packaged"
@@ -216,6 +216,7 @@ check crash 30 "checked python" "
   tests/interop/crash --highwater $checked --seed 1 --rounds 20 --power"
 
 job nightly programs
+check reported-bugs 45 "checked python $databases" "tests/interop/services/run $checked reported/gates.py"
 check programs-full 240 "checked $languages $databases" "tests/interop/programs --full --highwater $checked"
 check program-outages-full 60 "checked $languages" "tests/interop/program-outages --draws 100 --highwater $checked"
 check library-services 60 "checked $languages jq kcat" "

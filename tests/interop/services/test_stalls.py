@@ -245,9 +245,7 @@ while True:
 
 
 @pytest.mark.parametrize("timeout", [None, 2])
-def test_only_a_call_that_still_hangs_explains_a_stall(
-    highwater: Highwater, tmp_path: pathlib.Path, timeout: int | None
-) -> None:
+def test_only_a_call_that_still_hangs_explains_a_stall(highwater: Highwater, tmp_path: pathlib.Path, timeout: int | None) -> None:
     hang = {"intercept": {"api": "HttpRequest", "do": "drop_response", "close": "never"}, "as": "call"}
     steps = [hang, {"expect": {"intercept": "call", "hits": 1}}, {"release": "call"}]
     write(tmp_path, CALLER.replace("TIMEOUT", str(timeout)), steps, delivery=DELIVERY)

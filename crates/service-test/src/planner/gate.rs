@@ -276,7 +276,7 @@ mod tests {
         let outages = checks.iter().filter(|check| check.has(FaultKind::LongOutage));
         let targets =
             std::collections::BTreeSet::from_iter(outages.map(|check| check.faults[0].target.describe()));
-        assert_eq!(Vec::from_iter(targets), ["a call to mail", "a call to prices", "postgres", "redis"]);
+        assert_eq!(Vec::from_iter(targets), ["a call to mail-stub", "a call to prices-stub", "postgres", "redis"]);
     }
 
     #[test]
