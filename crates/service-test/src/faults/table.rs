@@ -90,9 +90,9 @@ pub struct Row {
 /// Saved failures refer to rows, and the oldest ones by position. So add a row after those of its name, and remove none.
 #[rustfmt::skip]
 pub const TABLE: &[Row] = &[
-    // Topics.
+    // Topics. A program can commit past a held result only if it has later inputs at hand, as in a batch.
     row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(SHORT).then(Ending::Kill).search_only(),
-    row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(UntilCommitted).then(Ending::Kill),
+    row(Kind::KillInOutage, Writes, PartitionUnavailable).in_batch().lasts(UntilCommitted).then(Ending::Kill),
     row(Kind::StopInOutage, Writes, PartitionUnavailable).lasts(A_MOMENT).then(Ending::Stop).first_only(),
     row(Kind::RejectedWrite, Writes, Error(ErrorCode::UNKNOWN_SERVER_ERROR)),
     row(Kind::LostAck, Writes, LostResponse),
@@ -136,7 +136,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::DbError, SqlWrites, SerializationFailure).in_batch().skips(1),
     row(Kind::DbError, SqlWrites, Deadlock).lasts(SHORT),
     row(Kind::KillInDbOutage, Dependencies, Unreachable).lasts(SHORT).then(Ending::Kill),
-    row(Kind::KillInDbOutage, DatabaseCommits, Silence).lasts(UntilCommitted).then(Ending::Kill),
+    row(Kind::KillInDbOutage, DatabaseCommits, Silence).in_batch().lasts(UntilCommitted).then(Ending::Kill),
     row(Kind::DependencyKill, Dependencies, Crash).lasts(SHORT),
     row(Kind::DependencyDisconnect, Dependencies, Unreachable).lasts(PAST_TIMEOUTS),
     row(Kind::DependencyPause, Dependencies, Frozen).lasts(PAST_TIMEOUTS),
@@ -144,7 +144,7 @@ pub const TABLE: &[Row] = &[
     // HTTP. A kill finds retries that are only in memory.
     row(Kind::StubError, Stubs, Unavailable).lasts(SHORT),
     row(Kind::StubError, Stubs, Unavailable).lasts(SHORT).then(Ending::Kill),
-    row(Kind::StubError, Stubs, Unavailable).lasts(UntilCommitted).then(Ending::Kill),
+    row(Kind::StubError, Stubs, Unavailable).in_batch().lasts(UntilCommitted).then(Ending::Kill),
     row(Kind::StubError, Stubs, TooManyRequests).lasts(SHORT),
     row(Kind::StubError, Stubs, ServerError),
     row(Kind::StubError, Stubs, BadGateway).in_batch().skips(1),

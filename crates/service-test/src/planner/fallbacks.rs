@@ -98,7 +98,7 @@ impl Fallbacks {
                     continue;
                 };
                 let wait = ((first - cause.start) * WAIT_MARGIN).ceil() + REQUEST_WAIT;
-                let faults = vec![cause.fault.clone(), Fault { wait, ..fault }];
+                let faults = vec![cause.fault.clone(), Fault { wait, in_batch: false, ..fault }];
                 let stream = (FIRST_SEED + episodes.len() as u64, 0);
                 episodes.push(Episode { is_nested: true, ..Episode::new(faults, false, stream) });
             }
@@ -120,7 +120,7 @@ fn faults<'a>(setup: &'a Setup, target: &'a Target) -> impl Iterator<Item = Faul
     let rows = TABLE.iter().filter(|row| CLASSES.contains(&row.class) && row.class.admits(target));
     let rows = rows.filter(|row| row.in_gate == InGate::Each && setup.allows(row));
     // The cause decides when the target is used, and may lead to a single request.
-    let rows = rows.filter(|row| row.skip == 0 && !row.in_batch && row.ending != Ending::Rebalance);
+    let rows = rows.filter(|row| row.skip == 0 && row.ending != Ending::Rebalance);
     rows.map(|row| row.at(target.clone()))
         .filter(|fault| setup.selects(fault.kind) && !setup.skips_like(fault))
 }

@@ -17,7 +17,7 @@ use std::ops::Range;
 use super::trace::{EpisodeOutcome, Trial};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Ending, Fault};
+use crate::faults::fault::{Ending, Extent, Fault};
 use crate::faults::table::{InGate, Row, rows_of};
 use crate::faults::target::Target;
 use crate::setup::Setup;
@@ -51,6 +51,8 @@ enum Family {
     Busy,
     /// A program may exit after these. In a run without them, a crash has no excuse.
     NotRetriable,
+    /// These take minutes, so no restart after another fault should put them in doubt.
+    UntilGivenUp,
     /// A service may fail under these by design.
     Advisory,
 }
@@ -68,6 +70,7 @@ fn family(setup: &Setup, check: &Episode) -> Family {
     use FaultKind::*;
     match check.faults[0].kind {
         kind if setup.runs_apart(kind) => Family::Advisory,
+        _ if check.faults.iter().any(|fault| fault.extent == Extent::UntilGivenUp) => Family::UntilGivenUp,
         _ if !check.is_retriable() => Family::NotRetriable,
         LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | OffsetGaps | LateDbCommit => {
             Family::Busy
@@ -183,16 +186,16 @@ pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
         return alone(checks);
     }
 
-    let most = if setup.options.jvm.is_used { MAX_CHECKS_PER_JVM_RUN } else { MAX_CHECKS_PER_RUN };
     let mut sorted = checks.to_vec();
     sorted.sort_by_key(|check| (family(setup, check), rank(check)));
     let mut runs = Vec::new();
     for members in sorted.chunk_by(|one, next| family(setup, one) == family(setup, next)) {
-        if family(setup, &members[0]) == Family::Advisory {
-            runs.extend(alone(members));
-            continue;
-        }
-
+        let most = match family(setup, &members[0]) {
+            Family::Advisory => 1,
+            _ if setup.options.jvm.is_used => MAX_CHECKS_PER_JVM_RUN,
+            Family::UntilGivenUp => 1,
+            _ => MAX_CHECKS_PER_RUN,
+        };
         let leaders = members.iter().filter(|check| check.meets_start()).count();
         let count = members.len().div_ceil(most).max(leaders);
         // Dealing them out in turn keeps their order in each run, and gives no run two leaders.
@@ -276,7 +279,10 @@ mod tests {
         let outages = checks.iter().filter(|check| check.has(FaultKind::LongOutage));
         let targets =
             std::collections::BTreeSet::from_iter(outages.map(|check| check.faults[0].target.describe()));
-        assert_eq!(Vec::from_iter(targets), ["a call to mail-stub", "a call to prices-stub", "postgres", "redis"]);
+        assert_eq!(
+            Vec::from_iter(targets),
+            ["a call to mail-stub", "a call to prices-stub", "postgres", "redis"]
+        );
     }
 
     #[test]

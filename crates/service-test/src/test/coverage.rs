@@ -15,6 +15,8 @@ use crate::setup::targets::{MAX_FURTHER_TARGETS, calls_at};
 
 /// A program without input has made this many requests of a kind before a fault can be expected to hit one.
 const REQUESTS_WITHOUT_INPUT: usize = 3;
+/// A fault that waits until the program works can come this late.
+const FIRST_INPUTS_SECONDS: f64 = 3.0;
 
 pub struct Coverage {
     checks: Vec<Episode>,
@@ -34,6 +36,13 @@ impl Coverage {
         if checks.is_empty() {
             // The verdict needs a run, which then says that no fault has fired.
             checks = setup.named_episodes(1);
+        }
+
+        if let Some(first) = reference.first() {
+            let end_of_start = first.work().start + FIRST_INPUTS_SECONDS;
+            checks
+                .iter_mut()
+                .for_each(|check| check.is_at_start = is_used_only_before(setup, check, end_of_start));
         }
 
         let at_work = |run: &Run| {
@@ -123,4 +132,11 @@ impl Coverage {
         note("Some faults waited in vain for these", rare.collect());
         results.missed = required.into_iter().map(|(check, _)| check).collect();
     }
+}
+
+/// Returns true for a stub or a dependency that only the first inputs have needed, as behind a cache.
+fn is_used_only_before(setup: &Setup, check: &Episode, seconds: f64) -> bool {
+    let fault = &check.faults[0];
+    let last_use = setup.chances(fault, &setup.observed.calls).into_iter().reduce(f64::max);
+    fault.target.receiver().is_some() && last_use.is_some_and(|at| at < seconds)
 }
