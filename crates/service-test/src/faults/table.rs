@@ -25,6 +25,8 @@ const PAST_TIMEOUTS: Extent = Seconds(35);
 const A_MOMENT: Extent = BetweenMs(200, 1500);
 /// Outlasts the session that a test gives to the members of a share group.
 const SHARE_SESSION: Extent = Seconds(11);
+/// In this time, twice as many inputs follow a backlog as it has.
+pub const LASTING_BACKLOG: Extent = Seconds(60);
 
 /// A class of targets. The service decides which targets it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,6 +187,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::SecondInstance, Program, SecondInstance),
     row(Kind::IdleInput, InputWrites, Held).lasts(BetweenMs(2000, MAX_IDLE_SECONDS * 1000)),
     row(Kind::Backlog, Input, Backlog),
+    row(Kind::Backlog, Input, Backlog).lasts(LASTING_BACKLOG).search_only(),
     row(Kind::AbortedInput, Input, AbortedTransactions).lasts(Seconds(3)),
     row(Kind::OffsetGaps, Input, OffsetGaps),
     row(Kind::Tombstone, Input, Tombstone),

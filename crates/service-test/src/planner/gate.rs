@@ -14,11 +14,11 @@
 
 use std::ops::Range;
 
-use super::trace::{EpisodeOutcome, Trial};
+use super::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::faults::FaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::{Ending, Extent, Fault};
-use crate::faults::table::{InGate, Row, rows_of};
+use crate::faults::table::{InGate, LASTING_BACKLOG, Row, rows_of};
 use crate::faults::target::Target;
 use crate::setup::Setup;
 use crate::setup::model::Model;
@@ -143,11 +143,19 @@ fn shows_early_commits(setup: &Setup) -> bool {
         && setup.groups().len() == 1
 }
 
-/// Returns a check with the kill that was deferred.
-pub fn with_kill(check: &Episode) -> Episode {
-    let mut check = check.clone();
-    check.faults[0].ending = Ending::Kill;
-    check
+/// Returns a costlier form of a check that has passed, if the program has shown a sign that it would fail under that.
+pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> Option<Episode> {
+    let mut next = check.clone();
+    let fault = &mut next.faults[0];
+    if outcome.needs_kill {
+        fault.ending = Ending::Kill;
+    }
+    // A program that can never commit its backlog still makes the results. Only further input shows that it is stuck.
+    let has_struggled = !run.crashes.is_empty() || run.warnings.iter().any(|name| name == "poll-interval");
+    if fault.kind == FaultKind::Backlog && has_struggled {
+        fault.extent = LASTING_BACKLOG;
+    }
+    (next != *check).then_some(next)
 }
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.

@@ -179,12 +179,15 @@ impl<'a, 'b> Gate<'a, 'b> {
 
         let mut together = Vec::new();
         let mut alone = Vec::new();
-        let outcomes = run.episode_outcomes();
+        let trace = run.trace();
         for ((check, outcome), doubt) in
-            batch.checks.iter().zip(&outcomes).zip(gate::doubts(&outcomes, run.starts()))
+            batch.checks.iter().zip(&trace.outcomes).zip(gate::doubts(&trace.outcomes, run.starts()))
         {
+            if let Some(next) = gate::escalation(check, outcome, &trace) {
+                alone.push(next);
+                continue;
+            }
             match doubt {
-                _ if outcome.needs_kill => alone.push(gate::with_kill(check)),
                 None => {}
                 Some(Doubt::Repaired) if !batch.is_repetition => together.push(check.clone()),
                 // A run with one fault leaves no doubt, so the repetitions end.
@@ -201,8 +204,11 @@ impl<'a, 'b> Gate<'a, 'b> {
     /// Records the verdict of a run with one check, or aims that check again if it has missed.
     fn judge_alone(&mut self, check: &Episode, run: Run) -> Result<VecDeque<Batch>, Stop> {
         let run = self.session.confirm(run)?;
-        if run.has_passed() && run.episode_outcomes()[0].needs_kill {
-            return Ok(self.batches(vec![vec![gate::with_kill(check)]], true));
+        let trace = run.trace();
+        if run.has_passed()
+            && let Some(next) = gate::escalation(check, &trace.outcomes[0], &trace)
+        {
+            return Ok(self.batches(vec![vec![next]], true));
         }
         if run.has_passed()
             && run.fired_faults().len() < check.faults.len()
