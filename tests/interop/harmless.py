@@ -143,7 +143,7 @@ CHANGES: dict[str, Callable[[Service], None]] = {
 # After these, the gate must find a bug by itself, without a saved failure.
 OTHER_INPUTS: dict[str, Callable[[Service], None]] = {
     "one key": lambda it: set_key(it, "east"),
-    "a key for each input": lambda it: set_key(it, "{uuid}"),
+    "five keys": lambda it: set_key(it, "customer-{1..5}"),
     "other names of topics": rename_topics,
     "two partitions": lambda it: add_options(it, "--partitions", "2"),
     "seven partitions": lambda it: add_options(it, "--partitions", "7"),

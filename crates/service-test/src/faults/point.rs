@@ -45,7 +45,10 @@ impl Point {
 
     /// Returns the outcomes to try. `errors` are those that Kafka can return to the program's requests.
     pub fn outcomes(&self, errors: impl Iterator<Item = ErrorCode>) -> Vec<Outcome> {
-        rows_at(self.api).map(|row| row.outcome).chain(errors.filter(is_fair).map(Outcome::Error)).collect()
+        rows_at(self.api)
+            .map(|row| row.outcome)
+            .chain(errors.filter(|code| self.api.kafka().is_some() && is_fair(code)).map(Outcome::Error))
+            .collect()
     }
 
     /// Returns the name by which users select an outcome here.

@@ -189,8 +189,9 @@ pub fn aim_again(check: &Episode) -> Option<Episode> {
 
 /// Divides checks among runs.
 pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
-    // A program without input may do all its work at once, so only its first fault would meet it.
-    if !setup.options.has_input() {
+    // A program without input may do all its work at once, so only its first fault would meet it. In a test of the
+    // final state, every run would need as much input as the longest one.
+    if !setup.options.has_input() || setup.options.same_state {
         return alone(checks);
     }
 
@@ -268,7 +269,14 @@ mod tests {
             let mut planned = runs.concat();
             planned.sort_by_key(seed);
             assert_eq!(planned, checks, "{options}");
-            assert!(setup.named_kinds().iter().all(|kind| checks.iter().any(|check| check.has(*kind))));
+            assert!(
+                setup
+                    .chosen_kinds()
+                    .unwrap()
+                    .iter()
+                    .filter(|kind| kind.is_named())
+                    .all(|kind| checks.iter().any(|check| check.has(*kind)))
+            );
 
             for run in runs {
                 assert!(run.len() <= MAX_CHECKS_PER_RUN && !run[1..].iter().any(|check| check.meets_start()));

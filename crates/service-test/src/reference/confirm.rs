@@ -99,7 +99,7 @@ impl Reference {
     /// Returns true if the verdict of a run stands without further runs.
     pub fn supports(&self, run: &Run) -> bool {
         if self.setup.options.same_state {
-            return !run.has_passed() || self.count_for_faults(run) <= self.count;
+            return !run.has_passed() || Some(self.count_for_faults(run)) <= run.setup.observed.count;
         }
         if run.has_passed() {
             return self.inquiry(run).is_none();

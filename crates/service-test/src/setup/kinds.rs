@@ -103,9 +103,8 @@ impl Setup {
         let mut faults = self.faults_of(kind);
         if faults.is_empty() {
             // No topic is known yet, so these aim at any write.
-            faults.extend(
-                rows_of(kind).flat_map(|row| self.targets(row.class).into_iter().map(|it| row.at(it))),
-            );
+            let rows = rows_of(kind).filter(|row| self.allows(row));
+            faults.extend(rows.flat_map(|row| self.targets(row.class).into_iter().map(|it| row.at(it))));
         }
 
         let count = faults.len() as u64;

@@ -210,7 +210,9 @@ pub(super) mod tests {
                     let intercepts = Vec::from_iter(steps.iter().filter_map(|step| step.get("intercept")));
                     assert!(!intercepts.is_empty());
                     assert!(
-                        intercepts.iter().all(|it| it["api"].to_string().contains("Share")),
+                        intercepts
+                            .iter()
+                            .all(|it| it["api"] == "Produce" || it["api"].to_string().contains("Share")),
                         "{kind:?} {form}"
                     );
                 }

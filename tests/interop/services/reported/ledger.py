@@ -6,6 +6,7 @@ Report: https://github.com/akka/alpakka-kafka/issues/1038
 """
 
 import os
+import signal
 import time
 
 from common import REPAIRED, new_producer, next_offsets, parse, poll, send, stopping, subscribed
@@ -34,7 +35,10 @@ def main() -> None:
                 membership = consumer.consumer_group_metadata()
                 producer.begin_transaction()
                 send(producer, "ledger", *[order for entry in buffer if (order := parse(entry.value()))])
+                # librdkafka can hang here despite the timeout (its issue 5511). The alarm then ends the process.
+                signal.alarm(40)
                 producer.send_offsets_to_transaction(next_offsets(buffer), membership, 30)
+                signal.alarm(0)
                 producer.commit_transaction(30)
                 buffer.clear()
 
