@@ -85,7 +85,9 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
     let remedy =
         "Remedy: with 3 replicas of topic __consumer_offsets instead of 1 (by kafka-reassign-partitions)";
     assert!(text.replace("\n    ", " ").contains(remedy), "{text}");
-    assert!(text.lines().all(|line| line.len() <= 80 || line.starts_with("  highwater audit ")), "{text}");
+    let is_for_copying =
+        |line: &str| line.starts_with("  highwater audit ") || line.starts_with("  { \"audit\"");
+    assert!(text.lines().all(|line| line.len() <= 80 || is_for_copying(line)), "{text}");
 
     let unknown = highwater(dir.path(), "audit shop.json --skip kill-broker-9");
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("kill-broker-1, "));

@@ -30,6 +30,11 @@ fn is_refusal(output: &Output) -> bool {
 fn each_command_refuses_a_run_that_cannot_fit() {
     let dir = tempfile::tempdir().unwrap();
     write_scenario(dir.path(), 5000, &json!({ "topic": "t" }));
+    // An audit would simulate equal partitions only once.
+    let topic =
+        |count: u32| json!({ "name": format!("t{count}"), "partitions": count, "replication_factor": 3 });
+    let different = json!({ "cluster": { "brokers": 3 }, "topics": Vec::from_iter((1..=100).map(topic)) });
+    std::fs::write(dir.path().join("different.json"), different.to_string()).unwrap();
 
     for line in [
         "run big.json",
@@ -37,8 +42,8 @@ fn each_command_refuses_a_run_that_cannot_fit() {
         "replay big.json",
         "sweep big.json --seed 1",
         "shrink big.json --seed 1",
-        "audit big.json",
-        "audit big.json --replay kill-broker-1",
+        "audit different.json",
+        "audit different.json --replay kill-broker-1",
         "matrix big.json --seed 1 --replicas 3",
         "compare big.json --kafka-home nowhere",
         "page big.json --out big.html",
