@@ -118,7 +118,11 @@ impl<'a, 'b> Gate<'a, 'b> {
             };
             Batch { checks, seed: self.session.unused_seed(seed, SEED_DETOUR), is_repetition }
         };
-        groups.into_iter().map(&mut batch).collect()
+        let mut batches = Vec::from_iter(groups.into_iter().map(&mut batch));
+
+        // The faults with the lowest seeds find the most bugs, and a failure ends the test.
+        batches.sort_by_key(|batch| batch.checks.iter().map(gate::seed).min());
+        batches.into()
     }
 
     fn run_batches(&mut self, mut queue: VecDeque<Batch>) -> Result<(), Stop> {
