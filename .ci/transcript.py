@@ -172,9 +172,9 @@ def require_scenarios_to_run(steps: list[Step]) -> None:
         if not isinstance(file, File) or not file.name.endswith(".json"):
             continue
         users = [step.text if isinstance(step, Command) else step.name for step in steps[index:] if not isinstance(step, File)]
-        # A test reads its accepted findings without being told.
-        use = "highwater test" if file.name == "highwater-accepted.json" else file.name
-        if not any(use in user for user in users):
+        # A test and an audit read their accepted findings without being told.
+        uses = ["highwater test", "highwater audit"] if file.name == "highwater-accepted.json" else [file.name]
+        if not any(use in user for user in users for use in uses):
             raise PageError(file.line, f"nothing checks {file.name}: add a command that uses it")
 
 
