@@ -33,7 +33,8 @@ fn each_command_refuses_a_run_that_cannot_fit() {
     // An audit would simulate equal partitions only once.
     let topic =
         |count: u32| json!({ "name": format!("t{count}"), "partitions": count, "replication_factor": 3 });
-    let different = json!({ "cluster": { "brokers": 3 }, "topics": Vec::from_iter((1..=100).map(topic)), "steps": [] });
+    let different =
+        json!({ "cluster": { "brokers": 3 }, "topics": Vec::from_iter((1..=100).map(topic)), "steps": [] });
     std::fs::write(dir.path().join("different.json"), different.to_string()).unwrap();
 
     for line in [
