@@ -202,6 +202,7 @@ pub(super) mod tests {
         for options in ["--from a --to b", "--from a --to b --instances 2 --warm-up"] {
             let mut setup = setup(options).unwrap();
             setup.observed.share_groups.insert("the team's workers".to_owned());
+            setup.observed.kinds = setup.chosen_kinds().unwrap();
             check_named_faults(&setup, options);
 
             for kind in [KillAfterCommit, KillBeforeCommit, KillAtStart, FailedCommit, Rebalance, Pause] {
