@@ -308,7 +308,12 @@ impl FaultWriter<'_> {
         self.steps.push(json!({ "cut": { "between": [leader, "brokers"] } }));
         self.release(name);
         self.wait_between(500, 2000);
-        self.steps.extend([json!({ "kill": leader }), json!({ "heal": "all" })]);
+        self.steps.push(json!({ "kill": leader }));
+        if self.setup.options.is_live {
+            // The proxies of real nodes would still deliver the leader's last responses to its followers.
+            self.wait(FAILOVER);
+        }
+        self.steps.push(json!({ "heal": "all" }));
     }
 
     /// The first write on each connection is held, so that others queue up behind it. The next ones of those then fail.
