@@ -1,4 +1,4 @@
-//! What counts for an audit's verdict: accepted entries, and failures that rest on a guess.
+//! Tests an audit's verdict with accepted entries, and failures that rest on a guess.
 
 use std::path::Path;
 

@@ -36,7 +36,7 @@ struct Open {
     replicas: BTreeMap<usize, Vec<i32>>,
 }
 
-/// What the line of a partition says.
+/// The fields in the line of a partition.
 struct Partition {
     index: usize,
     /// The replicas once its reassignment, if any, is complete.

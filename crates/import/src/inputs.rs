@@ -201,7 +201,7 @@ impl<'a> Inputs<'a> {
         Ok(())
     }
 
-    /// What a resource does to a chart's cluster depends on names and labels that only the rendered chart has.
+    /// A resource's effect on a chart's cluster depends on names and labels that only the rendered chart has.
     fn refuse_values_with_resources(&self) -> Result<(), ImportError> {
         let Some((render, first)) = self.render.as_ref().zip(self.resources.first()) else { return Ok(()) };
         let mut names = Vec::from_iter(self.resources.iter().map(|resource| resource.origin.file.as_str()));

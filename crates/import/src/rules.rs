@@ -22,7 +22,7 @@ pub const SETTINGS: Facts = &[ClusterFact::Settings];
 pub const STORAGE: Facts = &[ClusterFact::Storage];
 pub const TOPICS: Facts = &[ClusterFact::Topics];
 pub const ZONES: Facts = &[ClusterFact::Zones];
-/// How many nodes there are, and where.
+/// The number and the places of nodes.
 pub const NODES: Facts = &[ClusterFact::Brokers, ClusterFact::Controllers, ClusterFact::Zones];
 pub const EVERYTHING: Facts = &[
     ClusterFact::Topics,
@@ -131,7 +131,7 @@ pub enum RuleClass {
     Defect,
 }
 
-/// What sets a remark apart from others with its rule. It must be a word of the user's files, and never our wording.
+/// Distinguishes a remark from others with its rule. It must be a word of the user's files, and never our wording.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum About {
     /// The rule concerns the cluster as a whole.

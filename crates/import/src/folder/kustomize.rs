@@ -92,7 +92,7 @@ impl<'a> Kustomizations<'a> {
             if !tops.contains(path) && kind(root) != "Component" {
                 continue;
             }
-            // What is deployed is an overlay that no other includes.
+            // An overlay that no other includes is the deployed one.
             let users: Vec<&str> = self.includers[*path].intersection(&tops).copied().collect();
             let fewest = users.iter().map(|top| self.includers[*top].len()).min();
             for top in users.into_iter().filter(|top| Some(self.includers[*top].len()) == fewest) {

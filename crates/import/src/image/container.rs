@@ -109,7 +109,7 @@ impl Container<'_> {
             other => other != Vendor::Unknown,
         };
 
-        // What was not followed of a server's own script may add settings.
+        // The unread part of a server's own script may add settings.
         inventory.remarks.amend(script.first_remark, |rule| {
             if rule.name == rules::UNREAD_SCRIPT.name { rule.with_defaults() } else { rule }
         });

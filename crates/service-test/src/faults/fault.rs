@@ -28,7 +28,7 @@ pub struct Fault {
     pub wait: f64,
 }
 
-/// How long a fault lasts. Saved failures have the names of these variants.
+/// The duration of a fault. Saved failures have the names of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Extent {

@@ -107,7 +107,7 @@ impl Outcome {
             Outcome::PartitionUnavailable => {
                 vec![ErrorCode::NOT_ENOUGH_REPLICAS, ErrorCode::NOT_LEADER_OR_FOLLOWER]
             }
-            // The same as when another member joins and leaves at once.
+            // A member gets these errors when another one joins and leaves at once.
             Outcome::Rebalancing => vec![ErrorCode::REBALANCE_IN_PROGRESS, ErrorCode::FENCED_MEMBER_EPOCH],
             // For a classic member, a member of the consumer protocol, and a consumer that assigns its partitions itself.
             Outcome::OutdatedMember => vec![

@@ -67,7 +67,7 @@ impl Speed {
             return Speed::default();
         };
 
-        // What a program flushes when it is stopped says nothing about its speed.
+        // A program's flush at its shutdown says nothing about its speed.
         let done_ms = |input: &InputOutcome| {
             let done =
                 if setup.options.same_state { input.times.committed_ms } else { input.times.last_result_ms };

@@ -16,7 +16,7 @@ pub struct Advisory {
     pub fault: String,
     /// The limit of the verdict, such as "only with one instance".
     pub limit: String,
-    /// What has happened. The first line can stand alone.
+    /// The explanation. Its first line can stand alone.
     pub reason: String,
     /// The options that turn it into a failure.
     pub required_by: String,

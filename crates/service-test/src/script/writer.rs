@@ -73,7 +73,7 @@ impl<'a> FaultWriter<'a> {
     /// Waits until the program fetches, and then for a random time.
     pub fn await_reading(&mut self) {
         if self.setup.options.http.request.is_some() {
-            return self.await_requests();
+            return self.await_serving();
         }
         self.intercept(READING, json!({ "api": self.fetches(), "do": { "delay": "1ms" } }));
         self.await_hit(READING, self.setup.start_wait());
@@ -81,7 +81,7 @@ impl<'a> FaultWriter<'a> {
     }
 
     /// Waits until the program accepts requests, and then for a random time.
-    fn await_requests(&mut self) {
+    fn await_serving(&mut self) {
         let program = &self.setup.options.name;
         self.intercept(
             READING,

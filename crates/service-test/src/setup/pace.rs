@@ -15,7 +15,7 @@ const START_WAIT: f64 = 90.0;
 /// A backlog is the input of this many seconds.
 const BACKLOG_SECONDS: f64 = 30.0;
 
-/// What a program needs, by its runs without faults. The default suits an ordinary service.
+/// The rate and the waits for a program, from its runs without faults. The default suits an ordinary service.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Pace {
     /// The inputs per second of each source.

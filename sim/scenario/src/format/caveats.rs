@@ -65,11 +65,11 @@ pub struct Caveat {
     pub line: Option<usize>,
     /// The stable name of its kind. Entries that were written by hand or by an earlier release have none.
     pub name: Option<String>,
-    /// What sets it apart from others of its kind, in the words of the user's files.
+    /// Distinguishes it from others of its kind, in the words of the user's files.
     pub about: Vec<String>,
     /// True if a part of the real cluster was not read, and false for an approximation.
     pub is_unread: bool,
-    /// What a difference leaves unknown, or what a defect rests on.
+    /// The facts that a difference leaves unknown, or on which a defect rests.
     pub facts: Vec<ClusterFact>,
     /// The command that renders what was not read.
     pub render: Option<String>,

@@ -12,7 +12,7 @@ use crate::accepted_file::{self, EntryOwner, EntryPlace};
 /// The name of a difference or a defect that has none in its scenario. It is about its own text.
 pub const UNNAMED: &str = "unnamed";
 
-/// What identifies a finding or a difference. Lines, seeds and Highwater's wording are no part of it.
+/// The identity of a finding or a difference. Lines, seeds and Highwater's wording are no part of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FindingId {
     pub name: String,
@@ -46,7 +46,7 @@ pub struct AuditEntry {
     pub place: EntryPlace,
 }
 
-/// What a team has accepted for one cluster.
+/// The accepted entries for one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct AcceptedEntries {
     pub(super) file: String,

@@ -48,7 +48,7 @@ pub fn own<'a>(declared: Option<&'a Topic>, name: &str) -> Option<&'a str> {
     Some(declared?.config.get(name)?.trim())
 }
 
-/// What topics inherit from the nodes. Looking that up for each topic would be slow.
+/// The settings that topics inherit from the nodes. Looking them up for each topic would be slow.
 pub struct TopicDefaults {
     /// Where nodes differ, the highest stops a topic first.
     min_isr: usize,

@@ -324,7 +324,7 @@ impl Hit {
     }
 }
 
-/// What a request has in common with its retries.
+/// The parts that a request has in common with its retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RetryKey {
     /// Only the receiver, since a client batches anew for a retry. With several clusters, it takes the process to tell.

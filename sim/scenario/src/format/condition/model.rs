@@ -318,7 +318,7 @@ pub enum Named {
     NodeState,
 }
 
-/// What a program can do about a fault that lasts.
+/// A program's reaction to a fault that lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Reaction {

@@ -1,4 +1,4 @@
-//! What a fault takes from a topic.
+//! The effect of a fault on a topic's replicas.
 //!
 //! No two topics of a real cluster have the same assignment. But a fault does not depend on the ids of the brokers, only
 //! on how many replicas of a partition it takes, and on whether the leader is among them.

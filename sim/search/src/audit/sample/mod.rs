@@ -235,7 +235,7 @@ fn represent(topics: &[usize], representatives: &[usize]) -> Vec<usize> {
     all
 }
 
-/// How much of a cluster is simulated.
+/// The size of the simulated part of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampleSize {
     pub topics: usize,
