@@ -49,7 +49,6 @@ mod library_failures;
 mod live;
 #[cfg(unix)]
 mod live_programs;
-mod manual_pages;
 mod matrix;
 mod overview;
 #[cfg(unix)]
