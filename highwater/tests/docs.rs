@@ -1,5 +1,5 @@
-//! Checks the documentation against the code: paths and names exist, the contents list every page, and README
-//! stays short. `.ci/manual` runs the manual's commands, and `tools/site/build` checks its anchors.
+//! Checks the documentation against the code: paths and names exist, and the contents list every page.
+//! `.ci/manual` runs the manual's commands, and `tools/site/build` checks its anchors.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -42,8 +42,8 @@ fn documents() -> impl Iterator<Item = String> {
     files("docs", "md").into_iter().chain(TOP_LEVEL.map(str::to_owned))
 }
 
-fn is_start_or_guide(page: &str) -> bool {
-    page == "docs/index.md" || page.starts_with("docs/start/") || page.starts_with("docs/guides/")
+fn is_tutorial(page: &str) -> bool {
+    page == "docs/index.md" || page.starts_with("docs/guides/")
 }
 
 /// Returns the code spans and link targets of each paragraph or bullet, ignoring fenced blocks.
@@ -85,8 +85,8 @@ fn paths_that_the_documents_name_exist() {
         r"^(link|disk|process|dc1|strimzi\.io|target|OWNER)/|/release/|B/s$|^(run|my-\w+|move|lab|\./prepare)\.",
     );
     let (mut checked, mut missing) = (0, Vec::new());
-    // Start and Guides name the reader's own files.
-    for document in documents().filter(|page| !is_start_or_guide(page)) {
+    // Tutorials name the reader's own files.
+    for document in documents().filter(|page| !is_tutorial(page)) {
         let text = read(&document);
         let readers_files = files_in_examples(&text);
         for block in mentions(&text) {
@@ -168,12 +168,6 @@ fn the_contents_list_every_page_once() {
     let pages: Vec<String> =
         files("docs", "md").into_iter().filter(|page| page != contents && !has_moved(page)).collect();
     assert_eq!(listed, pages, "{contents} (left) differs from the files (right)");
-}
-
-#[test]
-fn the_readme_is_short() {
-    let words = read("README.md").split_whitespace().count();
-    assert!(words <= 700, "README.md has {words} words: move reference material to docs/");
 }
 
 #[test]

@@ -5,6 +5,8 @@
 
 mod takes;
 
+use std::collections::BTreeMap;
+
 use crate::format::client_keys::SHARED_CLIENT_KEYS;
 use crate::format::condition::schema::{filters_of, key_of};
 use crate::format::condition::{Measurable, SUBJECTS};
@@ -37,7 +39,7 @@ pub fn markdown() -> String {
     let mut objects = Vec::new();
     collect(&SCENARIO, &mut objects);
 
-    let mut page = ReferencePage { blocks: Vec::new(), described: CHAPTERS.to_vec() };
+    let mut page = ReferencePage { described: CHAPTERS.to_vec(), ..ReferencePage::default() };
     page.section(1, "The scenario format", "");
     for id in CHAPTERS {
         let object = objects.iter().find(|object| object.id == id).expect("each chapter is in the schema");
@@ -54,28 +56,33 @@ pub fn markdown() -> String {
 }
 
 /// Collects the blocks of the page. In its methods, `level` is the depth of a heading, and `owner` is a verb, a subject, or empty.
+#[derive(Default)]
 struct ReferencePage {
     /// Headings, paragraphs and tables.
     blocks: Vec<String>,
     /// The objects that have a section, or will get one as a chapter.
     described: Vec<ObjectId>,
+    /// The title of the current section.
+    title: String,
+    /// The title of the section in which each row of a table was first printed.
+    sections_of_rows: BTreeMap<String, String>,
+}
+
+/// The row of a key in a table.
+struct KeyRow {
+    field: Field,
+    markdown: String,
 }
 
 impl ReferencePage {
     /// Adds the section of an object, and those of the objects in it.
     fn object(&mut self, level: usize, object: &Object) {
-        let shared: Vec<Field> = object.fields.iter().copied().filter(is_shared).collect();
-        let mut own: Vec<Field> = object.fields.iter().copied().filter(|field| !is_shared(field)).collect();
-        own.sort_by_key(|field| !field.required);
+        let mut fields = object.fields.to_vec();
+        fields.sort_by_key(|field| !field.required);
 
         self.section(level, &title_of(object), object.doc);
-        self.table(&own, "");
-        if !shared.is_empty() {
-            let names: Vec<String> = shared.iter().map(|field| format!("`{}`", field.name)).collect();
-            self.blocks.push(format!("It also takes these [shared keys](#a-client): {}.", names.join(", ")));
-        }
-
-        self.inner_objects(level + 1, &own);
+        self.table(rows(&fields, ""));
+        self.inner_objects(level + 1, &fields);
     }
 
     fn inner_objects(&mut self, level: usize, fields: &[Field]) {
@@ -90,14 +97,14 @@ impl ReferencePage {
     /// Adds the kinds of clients, after the keys that they share.
     fn clients(&mut self, client: &Object) {
         self.section(2, &title_of(client), client.doc);
-        self.table(client.fields, "");
+        self.table(rows(client.fields, ""));
 
         self.blocks.push(
             "Several kinds of clients share the following keys. Write them beside the kind's own keys, as \
              in `{ \"producer\": { \"topic\": \"orders\", \"start\": \"later\" } }`."
                 .to_owned(),
         );
-        self.table(&SHARED_CLIENT_KEYS, "");
+        self.table(rows(&SHARED_CLIENT_KEYS, ""));
 
         self.inner_objects(3, client.fields);
     }
@@ -107,10 +114,10 @@ impl ReferencePage {
         self.section(2, &title_of(step), step.doc);
         self.index("The verbs are", "Step", &VERBS.map(|verb| verb.word()));
         self.blocks.push("Every step also takes these keys:".to_owned());
-        self.table(&step::COMMON, "");
+        self.table(rows(&step::COMMON, ""));
 
         for verb in VERBS {
-            let fields = self.verb_or_subject("Step", step, verb.word(), verb.extra_keys, &[]);
+            let fields = self.verb_or_subject("Step", step, verb.word(), verb.extra_keys, Vec::new());
             self.inner_objects(4, &fields);
         }
     }
@@ -122,9 +129,8 @@ impl ReferencePage {
 
         for subject in SUBJECTS {
             let fields = Measurable::of_subject(subject).filter(|field| field.key != subject);
-            let rows: Vec<String> =
-                fields.map(|field| row(&key_of(field), subject, &limits_of(field))).collect();
-            self.verb_or_subject("Expect", expectation, subject, filters_of(subject), &rows);
+            let measured = fields.map(|field| row(&key_of(field), subject, &limits_of(field))).collect();
+            self.verb_or_subject("Expect", expectation, subject, filters_of(subject), measured);
         }
         self.inner_objects(3, expectation.fields);
     }
@@ -136,15 +142,18 @@ impl ReferencePage {
         object: &Object,
         owner: &str,
         keys: &[&str],
-        more_rows: &[String],
+        more_rows: Vec<KeyRow>,
     ) -> Vec<Field> {
         let field = |key: &str| *object.field(key).expect("the schema has each key of a verb or subject");
         let mut fields = vec![Field { required: true, ..field(owner) }];
         fields.extend(keys.iter().map(|key| field(key)));
 
-        self.blocks.push(format!("### {kind} `{owner}`"));
-        self.blocks.push([&table_rows(&fields, owner), more_rows].concat().join("\n"));
-        self.blocks.extend(prose_of(&format!("{kind} `{owner}`")));
+        let mut all_rows = rows(&fields, owner);
+        all_rows.extend(more_rows);
+
+        self.heading(3, &format!("{kind} `{owner}`"));
+        self.table(all_rows);
+        self.blocks.extend(prose_of(&self.title));
         fields
     }
 
@@ -166,7 +175,7 @@ impl ReferencePage {
 
     /// Adds a heading, a description unless it is empty, and the prose for that title.
     fn section(&mut self, level: usize, title: &str, description: &str) {
-        self.blocks.push(format!("{} {title}", "#".repeat(level)));
+        self.heading(level, title);
         if !description.is_empty() {
             self.blocks.push(description.to_owned());
         }
@@ -180,20 +189,43 @@ impl ReferencePage {
         self.blocks.push(format!("{start} {}.", links.join(", ")));
     }
 
-    fn table(&mut self, fields: &[Field], owner: &str) {
-        self.blocks.push(table_rows(fields, owner).join("\n"));
+    fn heading(&mut self, level: usize, title: &str) {
+        self.blocks.push(format!("{} {title}", "#".repeat(level)));
+        title.clone_into(&mut self.title);
+    }
+
+    /// Adds a table. An optional key that an earlier section describes in the same words is only named.
+    fn table(&mut self, rows: Vec<KeyRow>) {
+        let mut own = Vec::new();
+        let mut shared: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for KeyRow { field, markdown } in rows {
+            let section = self.sections_of_rows.entry(markdown.clone()).or_insert_with(|| self.title.clone());
+            if field.required || *section == self.title {
+                own.push(markdown);
+            } else {
+                shared.entry(section.clone()).or_default().push(field.name);
+            }
+        }
+
+        if !own.is_empty() {
+            self.blocks.push(format!("| key | takes | meaning |\n| --- | --- | --- |\n{}", own.join("\n")));
+        }
+        for (section, keys) in shared {
+            let keys = keys.join("`, `");
+            self.blocks.push(format!("Keys as in [{section}]({}): `{keys}`.", anchor(&section)));
+        }
     }
 }
 
-fn table_rows(fields: &[Field], owner: &str) -> Vec<String> {
-    let head = ["| key | takes | meaning |", "| --- | --- | --- |"].map(str::to_owned);
-    head.into_iter().chain(fields.iter().map(|field| row(field, owner, ""))).collect()
+fn rows(fields: &[Field], owner: &str) -> Vec<KeyRow> {
+    fields.iter().map(|field| row(field, owner, "")).collect()
 }
 
-fn row(field: &Field, owner: &str, limits: &str) -> String {
+fn row(field: &Field, owner: &str, limits: &str) -> KeyRow {
     let bold = if field.required { "**" } else { "" };
     let meaning = line_for(field.doc, owner).replace('|', "\\|");
-    format!("| {bold}`{}`{bold} | {} | {meaning}{limits} |", field.name, takes(field, owner))
+    let markdown = format!("| {bold}`{}`{bold} | {} | {meaning}{limits} |", field.name, takes(field, owner));
+    KeyRow { field: *field, markdown }
 }
 
 /// Says which clients have a field of a condition, and which nodes refuse it. Each sentence begins with a space.
@@ -211,11 +243,6 @@ fn collect(schema: &Schema, objects: &mut Vec<&'static Object>) {
             object.fields.iter().for_each(|field| collect(&field.schema, objects));
         }
     }
-}
-
-/// Returns true for a key that several kinds of clients share. Other keys can have the same name.
-fn is_shared(field: &Field) -> bool {
-    SHARED_CLIENT_KEYS.iter().any(|shared| shared.name == field.name && shared.doc == field.doc)
 }
 
 fn title_of(object: &Object) -> String {
