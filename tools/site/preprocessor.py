@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
+from glossary import GLOSSARY, link_terms
 from repository import COURSE, PROJECT_PAGES, ROOT, SIMULATOR, children, download_path, files, relative, site_path
 
 # A part of mdBook's JSON form of a book.
@@ -32,9 +33,10 @@ def main() -> None:
     items = book["items"]
     manual = {f"docs/{page['path']}": page for page in chapters(items)}
     links = Links()
+    glossary = manual[GLOSSARY]["content"]
     for path, page in manual.items():
         page["path"] = site_path(path)
-        page["content"] = links.rewrite(page["content"], path)
+        page["content"] = links.rewrite(link_terms(page["content"], path, glossary), path)
     moved = {f"docs{old.removesuffix('.html')}.md" for old in context["config"]["output"]["html"]["redirect"]}
     for path in sorted(files() - manual.keys() - moved - {"docs/SUMMARY.md"}):
         if path.startswith("docs/") and path.endswith(".md"):
