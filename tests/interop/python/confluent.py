@@ -229,7 +229,7 @@ def nothing_acknowledged_is_lost_or_duplicated_when_the_leader_is_killed() -> No
         else:
             acknowledged.append(message.value())
 
-    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/server.md).
+    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/kafka-bugs.md).
     producer = Producer({**COMMON, "enable.idempotence": True, "max.in.flight.requests.per.connection": 1})
     for number in range(2000):
         producer.produce(topic, b"%d" % number, on_delivery=delivered)

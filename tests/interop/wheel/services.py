@@ -10,7 +10,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 # Generous, because the tests must pass on a loaded machine.
 TIMEOUT_S = 60
 ORDERS = [f"order-{number}" for number in range(6)]
-# librdkafka can lose messages with more requests in flight (docs/server.md).
+# librdkafka can lose messages with more requests in flight (docs/kafka-bugs.md).
 SAFE = {"enable.idempotence": True, "max.in.flight.requests.per.connection": 1}
 
 

@@ -1,4 +1,4 @@
-"""The client of the control API (docs/control.md). It uses `http.client`, which knows no proxy variables."""
+"""The client of the control API (docs/fixtures.md). It uses `http.client`, which knows no proxy variables."""
 
 from __future__ import annotations
 

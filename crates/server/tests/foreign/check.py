@@ -54,7 +54,7 @@ def produce(cluster: Cluster) -> set[bytes | None]:
         assert error is None, error
         acknowledged.add(message.value())
 
-    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/server.md).
+    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/kafka-bugs.md).
     once = {"enable.idempotence": True, "max.in.flight.requests.per.connection": 1}
     producer = Producer({"bootstrap.servers": cluster.brokers(), "acks": "all", **once})
     for number in range(MESSAGES):

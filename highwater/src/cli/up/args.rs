@@ -66,7 +66,7 @@ pub struct UpArgs {
     pub fast: bool,
     /// Memory for the clients' requests that `ctl check` needs; 0 records nothing
     ///
-    /// Above the limit the recording is freed, and a check is refused.
+    /// Above the limit this history is discarded, and a check is refused.
     #[arg(long, value_name = "SIZE", default_value = "128MiB", value_parser = parse_size, help_heading = "Reports")]
     pub history_limit: u64,
     /// Serve /metrics for Prometheus and /health on this local port; 0 picks a free one
