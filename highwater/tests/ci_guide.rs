@@ -74,7 +74,7 @@ fn sound_configurations_pass_both_jobs() {
         searched.assert(0, &[]);
         assert_eq!(searched.json()["complete_faults"], 2, "{edits:?}");
 
-        run_nightly_job(&project).assert(0, &["all present", "keep.brokers withheld"]);
+        run_nightly_job(&project).assert(0, &["all present", "keep.brokers prevented"]);
     }
 }
 

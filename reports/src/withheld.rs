@@ -47,7 +47,7 @@ impl WithheldFaults {
         }
     }
 
-    /// Returns a line such as `keep.min_isr withheld 3 faults: 2 kill, 1 cut` for each rule.
+    /// Returns a line such as `keep.min_isr prevented 3 faults: 2 kill, 1 cut` for each rule.
     pub fn lines(&self) -> Vec<String> {
         self.0.iter().map(|(rule, kinds)| line(*rule, kinds)).collect()
     }
@@ -62,7 +62,7 @@ fn line(rule: KeepRule, kinds: &BTreeMap<String, u64>) -> String {
     let parts = by_frequency
         .into_iter()
         .map(|(kind, faults)| format!("{} {}", thousands(*faults), sanitize_line(kind)));
-    format!("keep.{rule} withheld {}: {}", counted(total, "fault"), Vec::from_iter(parts).join(", "))
+    format!("keep.{rule} prevented {}: {}", counted(total, "fault"), Vec::from_iter(parts).join(", "))
 }
 
 #[cfg(test)]
@@ -79,8 +79,8 @@ mod tests {
         assert_eq!(
             sum.lines(),
             [
-                "keep.quorum withheld 1 fault: 1 pause",
-                "keep.min_isr withheld 1,001 faults: 1,000 kill, 1 cut"
+                "keep.quorum prevented 1 fault: 1 pause",
+                "keep.min_isr prevented 1,001 faults: 1,000 kill, 1 cut"
             ]
         );
     }

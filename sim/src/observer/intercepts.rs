@@ -61,7 +61,7 @@ impl Intercepts {
             receiver: hit.receiver,
         });
 
-        let last = if entry.hits == MAX_HIT_ENTRIES { "; later hits are not shown" } else { "" };
+        let last = if entry.hits == MAX_HIT_ENTRIES { "; later requests are not shown" } else { "" };
         (entry.hits <= MAX_HIT_ENTRIES).then(|| entry.describe(hit) + last)
     }
 

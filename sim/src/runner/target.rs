@@ -37,7 +37,7 @@ pub enum TargetError {
     NoActiveController,
     #[error("{0} is an outside client, expected a node")]
     OutsideClient(String),
-    #[error("the intercept {0} has had no hit")]
+    #[error("the intercept {0} has acted on no request")]
     NoHit(String),
 }
 

@@ -28,7 +28,7 @@ impl Refusal {
         match self {
             Refusal::Process(_) => "signal the process yourself, or use \"cut\" or \"remove_member\"",
             Refusal::Signal => {
-                "use \"hold\", wait for its hit with \"expect\", and signal the process yourself"
+                "use \"hold\", wait for the request with \"expect\", and signal the process yourself"
             }
             Refusal::ClientState => {
                 "expect a group's \"lag\" or \"committed\", or a partition's \"high_watermark\""

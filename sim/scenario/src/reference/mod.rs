@@ -125,7 +125,7 @@ impl ReferencePage {
     /// Adds a section for each subject, followed by the forms of conditions that they share.
     fn expectations(&mut self, expectation: &Object) {
         self.section(2, &title_of(expectation), expectation.doc);
-        self.index("The subjects are", "Expect", &SUBJECTS);
+        self.index("An expectation can check", "Expect", &SUBJECTS);
 
         for subject in SUBJECTS {
             let fields = Measurable::of_subject(subject).filter(|field| field.key != subject);

@@ -351,7 +351,7 @@ mod tests {
         assert_eq!(combined.runs, 100);
         assert_eq!(combined.warnings["billing may not repeat"], (24, 4));
         assert_eq!(Vec::from_iter(&combined.later_kafka_versions), ["4.3.1"]);
-        assert_eq!(combined.withheld.lines(), ["keep.min_isr withheld 48 faults: 48 kill"]);
+        assert_eq!(combined.withheld.lines(), ["keep.min_isr prevented 48 faults: 48 kill"]);
         assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
         assert_eq!(
             combined.violations["lost-write"],

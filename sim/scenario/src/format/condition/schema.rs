@@ -212,8 +212,8 @@ const KEYS: [Field; SELECTORS.len() + MEASURABLES.len()] = {
 pub(crate) const CONDITION: Schema = Schema::Object(&Object {
     id: ObjectId::Expectation,
     name: "an expectation",
-    doc: "An expectation names one subject, such as a partition or a client, and gives conditions on the \
-          fields of that subject. All conditions must hold at the same moment.",
+    doc: "An expectation names one thing to check, such as a partition or a client, and gives conditions on \
+          its fields. All conditions must hold at the same moment.",
     fields: &KEYS,
 });
 

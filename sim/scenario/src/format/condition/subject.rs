@@ -23,13 +23,13 @@ pub(super) fn key(tree: &Tree) -> Result<&str, Diagnostic> {
         (Some(first), None) => Ok(&first.key),
         (Some(first), Some(second)) => Err(second
             .key_error(format!(
-                "this expectation is on both a {} and a {}, expected one subject",
+                "this expectation is on both a {} and a {}, but can check only one",
                 first.key, second.key
             ))
             .help("write two steps: without a wait between them, both are checked at the same moment")),
         (None, _) => Err(tree
-            .error_at_start("this expectation has no subject")
-            .help(format!("subjects: {}", SUBJECTS.join(", ")))),
+            .error_at_start("this expectation does not say what to check")
+            .help(format!("add one of these keys: {}", SUBJECTS.join(", ")))),
     }
 }
 

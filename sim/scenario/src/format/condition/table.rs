@@ -662,7 +662,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "violation",
         FieldType::Violation,
         &[WholeLogs, Resends],
-        "A checker that must have reported a violation by now. This subject has no other fields.",
+        "A checker that must have reported a violation by now. This expectation has no other fields.",
     )
     .growing(),
 ];

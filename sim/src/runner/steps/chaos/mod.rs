@@ -5,6 +5,7 @@
 //!   candidate is injected; if there is none, the slot is skipped.
 //! - The report counts a fault as withheld if `keep` forbids the candidate that would otherwise have been injected,
 //!   even if a later candidate takes its place. A postponed fault counts if `keep` still forbids it at the end.
+//!   If several rules forbid a fault, it counts for only one of them.
 //! - Each fault lasts for a random time, after which chaos undoes it by starting, resuming or healing. At the
 //!   end of the step, all remaining faults are undone.
 //! - Faults are ordinary scenario steps. The [`ScenarioRunner`] executes them like any other, and they appear
