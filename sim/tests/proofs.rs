@@ -326,7 +326,7 @@ fn a_finding_of_two_equal_faults_is_put_down_to_both_or_limited_to_the_first() {
             "steps": [{ "wait": "2s" }, { "repeat": { "times": 2, "steps": steps } }],
         }));
         let proof = &report.violations.iter().find(|finding| finding.name == name).unwrap().proof;
-        let is_limited = sentence(proof).contains("later faults aside");
+        let is_limited = sentence(proof).contains("later faults left out");
         assert_eq!(times(proof), if is_limited { &[2.0][..] } else { &[2.0, 22.0] }, "{name}");
     }
 }
@@ -416,7 +416,7 @@ fn a_replica_that_stays_out_of_sync_is_said_to_have_no_experiment() {
         { "wait": "25s" },
     ] }));
     assert_eq!(reports::json::document(&report)["unproved"]["reason"], "out_of_sync");
-    assert!(reports::terminal::render(&report).contains("No experiment was made on this replica."));
+    assert!(reports::terminal::render(&report).contains("No proof was attempted for this replica."));
 }
 
 #[test]
@@ -556,7 +556,7 @@ fn a_loss_that_a_later_kill_of_the_leader_repeats_is_not_put_down_to_the_first_a
     let loss = report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
     let text = sentence(&loss.proof);
     assert_eq!(loss.count, 25, "five messages a second, for 1 s and 4 s");
-    assert!(text.contains("later faults aside") && text.contains("still happens 20 times"), "{text}");
+    assert!(text.contains("later faults left out") && text.contains("still happens 20 times"), "{text}");
 }
 
 #[test]
@@ -589,7 +589,7 @@ fn a_report_says_why_it_has_no_experiment() {
     let report = investigated(json!({ "steps": [chaos] }));
     assert!(!report.outages.is_empty());
     assert_eq!(reports::json::document(&report)["unproved"]["reason"], "chaos");
-    assert!(reports::terminal::render(&report).contains("No experiment was made, because chaos"));
+    assert!(reports::terminal::render(&report).contains("No proof was attempted, because chaos"));
 }
 
 #[test]
@@ -632,7 +632,10 @@ fn a_sentence_claims_no_more_than_its_experiments() {
     let stays = |without: &[usize]| experiment(without, Seen::Outage(9.0));
 
     assert_eq!(told(&[stays(&[0]), gone(&[0, 1, 2])]), None);
-    assert_eq!(told(&[gone(&[1])]).unwrap(), "without b. Experiments did not rule out 2 other faults.");
+    assert_eq!(
+        told(&[gone(&[1])]).unwrap(),
+        "without b. Reruns did not rule out 2 other faults, which may be necessary too."
+    );
     assert_eq!(told(&[gone(&[0]), gone(&[2]), stays(&[1])]).unwrap(), "without c. It also needs a");
 
     let mut pair = vec![gone(&[0, 1]), stays(&[0]), stays(&[1]), stays(&[2]), stays(&[0, 2])];
@@ -646,7 +649,7 @@ fn a_sentence_claims_no_more_than_its_experiments() {
     let race = ExperimentReport { other_latencies: Some((2, 1)), ..stays(&[2]) };
     assert_eq!(
         told(&[gone(&[2]), race, gone(&[0]), stays(&[1])]).unwrap(),
-        "without a. By chance, and not with other latencies, it depends on c"
+        "without a. Not a cause, and needed only for the exact timing of this run: c"
     );
 }
 

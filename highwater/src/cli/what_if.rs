@@ -28,7 +28,7 @@ pub struct WhatIfArgs {
     /// kept. The report, the files and the exit code are those of the changed run.
     #[arg(long, value_name = "KEY=VALUE")]
     what_if: Vec<String>,
-    /// Leave out these steps, such as 3,5, as the experiments of a proof do; the others keep their times
+    /// Leave out these steps, such as 3,5, as the reruns of a proof do; the others keep their times
     ///
     /// 3.1#2 is a step in the second round of a repeat, and 3/2 the second part of a roll or of chaos. 3..9 stands
     /// for all faults from step 3 to step 9. Of a start with new settings, only the settings are left out.

@@ -11,7 +11,7 @@ import { type Session, sessionOf } from "./session.ts";
 import { Terminal } from "./terminal.tsx";
 
 const IN_A_SESSION = "Click a broker to break it, or type kafka-topics, docker, status or help.";
-const IN_A_RUN = "A command continues this run from the playhead, without the rest of its steps.";
+const IN_A_RUN = "A command continues this run from the current moment, without the rest of its steps.";
 
 export function ShellPane({ run }: { run: Run }) {
   const session = sessionOf(run);

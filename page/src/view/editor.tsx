@@ -122,7 +122,7 @@ function FaultForm({ run, add }: { run: Run; add: (step: Record<string, string>)
   const processes = [...run.nodes, ...run.clients].map(({ name }) => name);
   return (
     <fieldset class="wide">
-      <legend>What if …? After step {stepAt(run)}, which runs at the playhead:</legend>
+      <legend>What if …? After step {stepAt(run)}, which runs at this moment:</legend>
       <select aria-label="What happens" value={verb} onChange={(event) => setVerb(event.currentTarget.value)}>
         {FAULTS.map((fault) => (
           <option key={fault}>{fault}</option>

@@ -86,7 +86,7 @@ export const hidesPasswords = ({ text }: { text: string }) => text.includes("[hi
 /** True, and says so, for a recording whose scenario would run with all passwords alike. */
 export function lacksPasswords({ lab }: Run): boolean {
   if (!hidesPasswords({ text: lab.changedText ?? lab.text })) return false;
-  const text = "A recording holds no passwords, so it cannot be changed. Choose its lab or file in the tab Scenario.";
+  const text = "A film holds no passwords, so it cannot be changed. Choose its lab or file in the tab Scenario.";
   runError.value = { kind: "refused", error: { text, shown: text } };
   return true;
 }

@@ -25,7 +25,7 @@ export function WhatIfAsFile({ run }: { run: Run }) {
   if (run.steps.length === 0) {
     return (
       <p>
-        This recording has no steps to change. <code>highwater ui</code> opens a cluster that you can break.
+        This run has no steps to change. <code>highwater ui</code> opens a cluster that you can break.
       </p>
     );
   }
@@ -49,7 +49,7 @@ export function WhatIfAsFile({ run }: { run: Run }) {
               ? "A page cannot run your program."
               : isKafka
                 ? "A page cannot run Apache Kafka."
-                : "This page holds a recording, without the simulator."}
+                : "This page holds a film of the run, without the simulator."}
           </strong>{" "}
           Choose a fault to get a scenario file, and the command that runs it.
         </p>

@@ -45,11 +45,11 @@ impl Proof {
 
         if !conclusion.by_chance.is_empty() {
             let steps = self.list(&conclusion.by_chance);
-            sentences.push(format!("By chance, and not with other latencies, it depends on {steps}"));
+            sentences.push(format!("Not a cause, and needed only for the exact timing of this run: {steps}"));
         }
         if !conclusion.untested.is_empty() {
             let others = counted(conclusion.untested.len() as u64, "other fault");
-            sentences.push(format!("Experiments did not rule out {others}."));
+            sentences.push(format!("Reruns did not rule out {others}, which may be necessary too."));
         }
         sentences
     }
@@ -58,7 +58,9 @@ impl Proof {
         let seen = self.occurs_with_only(&StepSet::new()).map(|experiment| &experiment.seen);
         match (&self.symptom, seen) {
             (_, Some(Seen::Failure(Some(found)))) => {
-                format!("With this seed and no fault, the expectation is unmet in another way: {found}")
+                format!(
+                    "With this seed and no fault, the expectation is still unmet, but with another value: {found}"
+                )
             }
             (ProvedSymptom::UnmetExpectation, Some(_)) => {
                 "With this seed, the expectation is also unmet without any fault.".to_owned()
@@ -78,7 +80,9 @@ impl Proof {
             (ProvedSymptom::UnmetExpectation, _) => "the expectation holds".to_owned(),
             (ProvedSymptom::NoRecovery, _) => "the cluster recovers".to_owned(),
             (_, Seen::Shortened(seconds)) => format!("only {seconds:.1} s of it remain"),
-            (_, Seen::OnlyWait(seconds)) => format!("only a wait of {seconds:.1} s remains"),
+            (_, Seen::OnlyWait(seconds)) => {
+                format!("no message fails and only a wait of {seconds:.1} s remains")
+            }
             _ => "it does not happen".to_owned(),
         };
 
@@ -94,7 +98,7 @@ impl Proof {
             _ => format!("if all of these are left out: {}", self.list(steps)),
         };
 
-        let aside = if is_aside { ", later faults aside" } else { "" };
+        let aside = if is_aside { ", with all later faults left out" } else { "" };
         format!("Proved with this seed{aside}: {effect} {omission}")
     }
 
@@ -113,7 +117,7 @@ impl Proof {
     /// Warns a user who repeats the experiment that its report has a finding of the same kind.
     fn other_messages(&self) -> Option<String> {
         let Seen::OtherMessages(count) = self.main_experiment()?.seen else { return None };
-        Some(format!("In that experiment, it happens to {} instead.", counted(count, "other message")))
+        Some(format!("In that rerun, it happens to {} instead.", counted(count, "other message")))
     }
 
     fn alternative(&self, experiment: &ExperimentReport) -> String {

@@ -34,7 +34,7 @@ impl Unproved {
     pub fn sentence(self) -> String {
         let costly = |reason: &str| {
             format!(
-                "No experiment was made, because {reason}. To test the causes, run it with --verify-remedy."
+                "No proof was attempted, because {reason}. To test the causes, run it with --verify-remedy."
             )
         };
         let partly = |reason: &str| format!("Not every cause is proved, because {reason}");
@@ -44,27 +44,27 @@ impl Unproved {
             Unproved::Programs => costly("programs are slow to repeat"),
             Unproved::ApacheKafka => costly("Apache Kafka is slow to repeat"),
             Unproved::RealNodes => {
-                "No experiment was made, because real nodes do not repeat a run. To test the causes, run it without --live."
+                "No proof was attempted, because real nodes do not repeat a run. To test the causes, run it without --live."
                     .to_owned()
             }
             Unproved::Unrepeatable => {
-                "No experiment was made, because the run does not repeat exactly.".to_owned()
+                "No proof was attempted, because the run does not repeat exactly.".to_owned()
             }
             Unproved::Experiment => {
-                "This run is itself an experiment, and gets no proofs. After its first \
+                "This run is itself a rerun, and gets no proofs. After its first \
                 change it checks no expectation, except one that failed in the original."
                     .to_owned()
             }
             Unproved::OtherCheck => {
-                "No experiment was made on the verdict, because experiments do not repeat this check."
+                "No proof was attempted for the verdict, because reruns do not repeat this check."
                     .to_owned()
             }
             Unproved::OutOfSync => {
-                "No experiment was made on this replica. Expect its isr_size to get a proof.".to_owned()
+                "No proof was attempted for this replica. Expect its isr_size to get a proof.".to_owned()
             }
-            Unproved::Budget => partly("the experiments of a run are limited. To make all, run it with --verify-remedy."),
-            Unproved::Interrupted => partly("the experiments were interrupted."),
-            Unproved::Inconclusive => partly("some experiments ended early, or depended on chance."),
+            Unproved::Budget => partly("the number of reruns is limited. To make all, run it with --verify-remedy."),
+            Unproved::Interrupted => partly("the reruns were interrupted."),
+            Unproved::Inconclusive => partly("some reruns ended early, or depended on chance."),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::{KeyEventRow, RemedyReport, RunReport, Verdict, ViolationReport};
 
 /// The most groups of findings that the default report explains. It only names the others.
 const MAX_EXPLAINED: usize = 3;
-const UNPROVED: &str = "Causes that no experiment has proved are only likely.";
+const UNPROVED: &str = "Causes that no rerun has proved are only likely.";
 
 /// Renders each group of related findings as one, without key events.
 pub(super) fn each_once(page: &mut Page, report: &RunReport) {
@@ -293,7 +293,7 @@ mod tests {
         assert_eq!(page.matches("dies").count(), 1, "{page}");
         assert!(page.contains("has another message."), "{page}");
         assert!(page.contains("What would have prevented it: as for lost-write on purchases-0.\n"), "{page}");
-        assert!(page.ends_with("\nCauses that no experiment has proved are only likely.\n"), "{page}");
+        assert!(page.ends_with("\nCauses that no rerun has proved are only likely.\n"), "{page}");
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(super) fn experiments(page: &mut Page, report: &RunReport) {
     }
 
     page.end_paragraph();
-    wrapped(page, "", "", "Experiments with this seed", BOLD);
+    wrapped(page, "", "", "Reruns with this seed", BOLD);
     for (command, results) in commands {
         let _ = writeln!(page, "  {}", plain::sanitize_line(&command));
         results.iter().for_each(|result| wrapped(page, "    ", "      ", result, DIM));

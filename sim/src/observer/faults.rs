@@ -1,4 +1,16 @@
 //! Counts the faults of a run. A fault is applied only if it has a witness: something that it has hit.
+//!
+//! | fault | what it must hit |
+//! | --- | --- |
+//! | `kill`, `stop`, `power_off`, `roll` | a running process |
+//! | `pause` | a request or a timer that has to wait |
+//! | `cut` | a packet, on a link that was not cut already |
+//! | `reset` | a connection |
+//! | `link` | a packet or a connection that the new settings affect |
+//! | `names` | a lookup |
+//! | `disk` | an operation that fails, is slow or is not synced, or a byte to flip |
+//! | `wipe`, `restore` | data that the disk loses or gains |
+//! | `clock` | a process that runs with the changed clock |
 
 use reports::VerbKind;
 use reports::scope::{Scope, Unapplied, UnappliedFault};

@@ -122,7 +122,10 @@ impl Case<'_> {
         };
         // A replica is none of the symptoms here, so a word about it excuses nothing.
         let text = text.replace("No experiment was made on this replica", "");
-        if ["No experiment", "no experiment", "Not every cause"].iter().any(|words| text.contains(words)) {
+        let text = text.replace("No proof was attempted for this replica", "");
+        // Earlier releases call a rerun an experiment.
+        let admissions = ["No proof was", "no rerun", "No experiment", "no experiment", "Not every cause"];
+        if admissions.iter().any(|words| text.contains(words)) {
             self.judgement.undecided.push(Undecided::AdmittedGap);
         } else if is_printed {
             self.object(SILENT, String::new());

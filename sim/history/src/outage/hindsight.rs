@@ -2,6 +2,9 @@
 //!
 //! A sample sees what a client waits for at one moment. Only later does it turn out whether a timer has expired, and
 //! whether something else would have held the client up anyway.
+//!
+//! A timer's setting is left out if it has not decided the wait. That is so if it never ran for half of its time, if a
+//! retry would have met the same obstacle, or if the outage lasted until the fault was repaired.
 
 use wire::sans_io::Nanos;
 use world::SimTime;

@@ -62,7 +62,7 @@ impl Capabilities for ApacheNodes {
             DiskFaults => {
                 "the disks of Apache Kafka's nodes can lose power or be replaced, but have no other faults or limits"
             }
-            InnerNodeEvents => "the frames and files of Apache Kafka's nodes do not show this event",
+            InnerNodeEvents => "the traffic and files of Apache Kafka's nodes do not show this event",
             InnerCheckers => "this checker needs the inner state of nodes, which Apache Kafka's do not show",
             NamedClusters | Programs | BuiltinPrograms | Dependencies | ResultCommands | BrokerAddresses
             | ThreadDelays | LivenessProbes | Cut | Jam | ConnectionReset | FixedLatency | LinkModel

@@ -112,9 +112,9 @@ pub struct Divergence {
 
 impl fmt::Display for Divergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the same until frame {} ({})", self.same_until_frame, self.same_until)?;
+        write!(f, "the same until request or response {} ({})", self.same_until_frame, self.same_until)?;
         match self.differs_by_frame {
-            Some(frame) => write!(f, ", different by frame {frame}"),
+            Some(frame) => write!(f, ", different by number {frame}"),
             None => f.write_str(", different after it"),
         }
     }

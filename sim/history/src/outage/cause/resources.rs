@@ -98,7 +98,7 @@ impl Diagnosis<'_> {
         let (queue, verb) = (wait.sending, "send").max((wait.receiving, "receive"));
         (queue >= LONG_QUEUE).then(|| {
             let text = format!(
-                "{name} has more to {verb} than its bandwidth allows, and frames queue for {}",
+                "{name} has more to {verb} than its bandwidth allows, and its traffic queues for {}",
                 span(queue)
             );
             let chain = Chain::new(CauseKind::Bandwidth, text).about(name);

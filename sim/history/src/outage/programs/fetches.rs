@@ -2,6 +2,8 @@
 //!
 //! A group wants the topics that it subscribes to. A consumer without a group announces nothing, not even its end, so it
 //! wants a partition for as long as it keeps fetching. Kafka Streams restores its state with such a consumer.
+//!
+//! In a rebalance, a library may discard what arrives, so a wait then ends only when it asks for later messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Finds out from the timestamps of a program's records when its messages were due.
 //!
 //! Most libraries read the clock in `send`. But a program may set any timestamp, and no frame has its `linger.ms`.
+//! So timestamps are corrected for the host's clock, and `linger.ms` is estimated from earlier batches.
 
 use std::collections::VecDeque;
 

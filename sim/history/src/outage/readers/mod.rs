@@ -4,6 +4,11 @@
 //! to the leader's log, or from the start of the reader, until a member first receives it. The wait also ends if the
 //! reader skips the message, or if the message is lost or aborted. An outage is a union of the waits of late messages.
 //!
+//! A message does not wait again if it is read again, or if a later election undoes its loss. A stall and the backlog
+//! after it can form one outage, which has the kind of most of its messages. While a group is stalled on one partition
+//! and behind on another, the chain of causes explains the stall. If a reader never gets the messages from before its
+//! first start, their offsets are counted, which can include transaction markers and compacted messages.
+//!
 //! This file has the calls that every kind of consumer makes, and `clients` makes them for simulated clients and tools.
 //! `logs` begins the waits, and `cursor` ends them and decides which are late. `sample` looks up their causes.
 

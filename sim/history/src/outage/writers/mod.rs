@@ -3,6 +3,9 @@
 //! A message waits from when it is due, plus `linger.ms`, until its outcome. It is late if that takes [`MIN_OUTAGE`] or
 //! more, or if it fails. An outage is the union of the waits of late messages. A failure also leaves its partition
 //! [out](FailedPartition), so that the next late message continues the outage.
+//!
+//! If a step kills a producer, its outage ends there. Its waiting messages are late only if they had already waited
+//! [`MIN_OUTAGE`]. After the last step, an outage can go on, but a new one begins only if the cluster is slow to recover.
 
 mod causes;
 mod events;
