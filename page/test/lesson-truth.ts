@@ -122,7 +122,7 @@ export class Truth {
     return this.film.names?.find((it) => it.process === process && it.number === number)?.name ?? "?";
   }
 
-  /** A message is crossed out if the ledger has it as lost, and a leader has since taken over without it. */
+  /** A message is crossed out if its fate is to be lost, and it has no copy left or a leader has taken over without it. */
   isLost(name: string, at: number): boolean {
     const message = this.messages.find((row) => this.nameOf(row) === name);
     if (message === undefined || this.film.fates[message.fate] !== "lost" || message.answered > at) return false;
@@ -136,17 +136,17 @@ export class Truth {
     // With acks=0, a message may never reach a log. It is lost without any election, by the film's end at the latest.
     if (!wasAppended && at >= this.film.end) return true;
 
-    // A leader's own disk can lose a message, which stays lost after that leader's term.
-    const termEnd = terms.find((term) => term.at > message.answered && term.leader !== leaderThen)?.at ?? Infinity;
-    if (wasAppended && termEnd <= at && lacksIt(leaderThen, termEnd)) return true;
+    const { replicas } = this.stateOf(message.partition, at);
+    if (wasAppended && replicas.every((broker) => lacksIt(broker, at))) return true;
 
     // An old leader can acknowledge a message that is lost from that moment.
-    const leaderNow = this.stateOf(message.partition, at).leader;
-    const hasSuccessor = leaderNow >= 0 && leaderNow !== leaderThen;
-    if (wasAppended && lacksIt(leaderThen, at) && !hasSuccessor) return true;
+    const leadsWithoutIt = (leader: number, when: number) =>
+      lacksIt(leader, when) && this.processState(this.nodeName(leader), when) !== "down";
+    if (message.offset >= 0 && leadsWithoutIt(leaderThen, message.answered)) return true;
+
     return terms.some(
       ({ at: since, leader = -1 }, index) =>
-        message.answered < since && since <= at && leader !== terms[index - 1]?.leader && lacksIt(leader, since),
+        message.answered < since && since <= at && leader !== terms[index - 1]?.leader && leadsWithoutIt(leader, since),
     );
   }
 

@@ -13,7 +13,7 @@ import { traceMessage } from "../src/run/trace.ts";
 import { recordRangesAt } from "../src/run/transactions.ts";
 import { firstDifference } from "../src/scenario/difference.ts";
 import { insertStep, stepEnds } from "../src/view/steps.ts";
-import { buildFilm, buildRun, KILLED } from "./film.ts";
+import { buildFilm, buildRun, FATES, KILLED, PROCESSES } from "./film.ts";
 
 test("the broker that was out longest has the first row", () => {
   const run = buildRun({ facts: KILLED });
@@ -46,6 +46,21 @@ test("a message that only a deposed leader had is traced to its truncation", () 
   ]);
   assert.equal(findMessage(run.messages, "shop-99"), null);
   assert.equal(findMessage(run.messages, "<b>"), null);
+});
+
+test("if the replicas lose power one after the other, a message is lost with its last copy", () => {
+  const powerLosses = [2e6, 3e6, 7e6];
+  const facts = powerLosses.map((at, index) => ({ at, kind: "process", who: PROCESSES[index], event: "power_lost" }));
+  // The controller elects broker-2 before it has noticed that broker-2 is down too.
+  const election = { at: 5e6, kind: "partition", partition: 0, leader: 2, epoch: 1, isr: [2, 3] };
+
+  const run = buildRun({
+    facts: [...facts, election].sort((a, b) => a.at - b.at),
+    appends: powerLosses.map((_, process) => [1e6, process, 0, 0, 0, 0]),
+    ends: powerLosses.map((at, process) => [at, process, 0, 0]),
+    messages: [[3, 0, 0, 0, 0.9e6, 1.1e6, FATES.indexOf("lost")]],
+  });
+  assert.deepEqual([...run.messages.lostAt], [7e6]);
 });
 
 test("a log tracks its contents and truncations, and ignores a reopen", () => {

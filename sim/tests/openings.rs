@@ -43,6 +43,25 @@ fn outage() -> Value {
 }
 
 #[test]
+fn a_message_is_lost_with_its_last_copy_and_not_with_that_of_its_leader() {
+    let steps = json!([
+        { "wait": "2s" },
+        { "power_off": "broker-1", "unsynced": "lost" },
+        { "wait": "3s" },
+        { "power_off": "broker-2", "unsynced": "lost" },
+        { "wait": "15s" },
+        { "start": ["broker-1", "broker-2"] },
+        { "wait": "10s" },
+    ]);
+    let story = story_of(steps, json!({ "client": "to-safe", "lost": 0 }), None);
+
+    let run = &story.run;
+    let partition = run.partitions.iter().find(|it| it.name == "safe-0").unwrap();
+    let losses: Vec<i64> = run.curve(partition.lost).times().collect();
+    assert_eq!(losses, run.process("broker-2").power_losses);
+}
+
+#[test]
 fn an_unmet_expectation_opens_on_its_partition_although_another_had_a_fault() {
     let story = story_of(outage(), json!({ "partition": "safe-1", "leader": 1 }), None);
     assert_opens(&story, "isr:safe-1", 32.0..40.0, "Expected ");

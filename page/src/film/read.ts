@@ -2,7 +2,7 @@
 
 import type { Frames } from "../run/frames.ts";
 import { ABSENT, incarnationAt } from "../run/lifetime.ts";
-import { firstMissingAt, type Log, type LogChange } from "../run/logs.ts";
+import type { Log, LogChange } from "../run/logs.ts";
 import { type Messages, NEVER } from "../run/messages.ts";
 import { type Quorum, quorumOf } from "../run/quorum.ts";
 import type {
@@ -20,6 +20,7 @@ import type {
 import { type Change, type Micros, type Span, spansOf } from "../run/spans.ts";
 import { decodeColumn, rows } from "./columns.ts";
 import type { Film, FilmFact, FilmViolation } from "./format.ts";
+import { findLosses } from "./losses.ts";
 import { readExecutedSteps } from "./step-times.ts";
 import { describeChange } from "./story.ts";
 
@@ -330,25 +331,4 @@ function readMessages(film: Film): Messages {
     transactional: Array.from(producer, (index) => transactional.has(film.processes[index])),
     lostAt: new Float64Array(order.length).fill(NEVER),
   };
-}
-
-/** Sets the time at which each lost message first went missing from the current leader's log, or else from all logs. */
-function findLosses({ messages, partitions, logs, violations, end }: Run): void {
-  const found = violations.find(({ name }) => name === "lost-write")?.at ?? end;
-  for (let i = 0; i < messages.sent.length; i++) {
-    if (messages.fate[i] !== "lost") continue;
-    const history = partitions[messages.partition[i]]?.history ?? [];
-    let lostAt: Micros | undefined;
-    for (const { from, to, value } of history) {
-      if (lostAt !== undefined || value.leader === null || to <= messages.acked[i]) continue;
-      const log = logs.find((log) => log.partition === messages.partition[i] && log.broker === value.leader);
-      lostAt = firstMissingAt(log, messages.offset[i], Math.max(from, messages.acked[i]), to);
-    }
-    const missingEverywhere = () => {
-      const own = logs.filter((log) => log.partition === messages.partition[i]);
-      const at = Math.max(...own.map((log) => firstMissingAt(log, messages.offset[i], messages.acked[i], end) ?? end));
-      return messages.acked[i] < at && at < end ? at : found;
-    };
-    messages.lostAt[i] = lostAt ?? missingEverywhere();
-  }
 }

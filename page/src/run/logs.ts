@@ -39,12 +39,6 @@ export function logEnd(log: Log | undefined, at: Micros): number {
   return known === 0 ? 0 : (log?.changes[known - 1].next ?? 0);
 }
 
-/** Returns the first time between `from` and `to` at which the log lacks the offset. */
-export function firstMissingAt(log: Log | undefined, offset: number, from: Micros, to: Micros): Micros | undefined {
-  if (logEnd(log, from) <= offset) return from;
-  return log?.changes.find(({ at, epoch, next }) => at > from && at < to && epoch < 0 && next <= offset)?.at;
-}
-
 /** Returns a log's contents at the given time, and the ranges truncated until then. */
 export function logAt(log: Log, at: Micros): { ranges: EpochRange[]; lost: TruncatedRange[] } {
   let ranges: EpochRange[] = [];

@@ -96,15 +96,6 @@ impl Log {
         log
     }
 
-    /// Returns the first time in `from..to` at which the record at `offset` is missing from the log.
-    pub(crate) fn first_missing(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
-        if self.end.at(from) <= offset {
-            return Some(from);
-        }
-        let mut within = self.removals.iter().filter(|removal| from < removal.at && removal.at < to);
-        within.find(|removal| removal.pieces[0].first <= offset).map(|removal| removal.at)
-    }
-
     /// Returns the contents of the log at `at`, including what retention and compaction have removed.
     pub fn pieces(&self, at: Micros) -> Vec<Piece> {
         let known = self.versions.partition_point(|(since, _)| *since <= at);
@@ -157,9 +148,6 @@ mod tests {
             change(10, 250, 921, 2),
         ]);
         assert_eq!((log.end.at(4), log.end.at(9), log.end.at(99)), (628, 250, 921));
-        let missing = [(300, 1, 9), (300, 4, 12), (100, 4, 12), (700, 4, 12)];
-        let missing = missing.map(|(offset, from, to)| log.first_missing(offset, from, to));
-        assert_eq!(missing, [Some(1), Some(9), None, Some(4)]);
         assert_eq!(log.removals, [Removal { at: 9, pieces: vec![piece(250, 628, 0)] }]);
         assert_eq!(log.pieces(8), [piece(0, 628, 0)]);
         assert_eq!(log.pieces(10), [piece(0, 250, 0), piece(250, 921, 2)]);

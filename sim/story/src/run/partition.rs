@@ -103,6 +103,13 @@ impl Partition {
         self.deletions.iter().copied().rfind(|deleted| *deleted <= at)
     }
 
+    /// Returns the first time from `from` on at which a removal has left no replica with a record at `offset`.
+    pub(super) fn last_copy_gone(&self, offset: i64, from: Micros) -> Option<Micros> {
+        let removals = self.logs.values().flat_map(|log| &log.removals);
+        let times = removals.filter(|it| it.pieces[0].first <= offset).map(|it| it.at.max(from));
+        times.filter(|at| self.logs.values().all(|log| log.end.at(*at) <= offset)).min()
+    }
+
     /// Returns a number that, added to an offset, tells it from the offsets of earlier topics of the same name.
     pub(super) fn base(&self, at: Micros) -> i64 {
         (self.deletions.partition_point(|deleted| *deleted <= at).min(1 << 20) as i64) << 40

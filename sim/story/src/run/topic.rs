@@ -194,28 +194,44 @@ impl Run {
         Ok(messages.collect())
     }
 
-    /// Returns the first time at which the leader lacks a lost record. Without a leader, it is the time at which all
-    /// replicas do, or else that at which the loss was found.
+    /// Returns the time at which the last copy of a lost record goes, or at which a broker begins to lead without it,
+    /// whichever comes first. If the film shows neither, returns the time at which the loss was found.
     pub(super) fn loss_time(
         &self,
         partition: &Partition,
         offset: Option<i64>,
         acknowledged: Micros,
     ) -> Micros {
-        let later = partition.history.iter().filter(|span| span.to > acknowledged);
-        let mut missing = later.filter_map(|span| {
-            let log = partition.logs.get(&span.value.leader?).filter(|log| !log.end.points().is_empty())?;
-            log.first_missing(offset?, span.from.max(acknowledged), span.to)
-        });
-        let found = self.lost_writes(partition).next();
-        let everywhere = || {
-            let times = partition.logs.values().map(|log| log.first_missing(offset?, acknowledged, self.end));
-            times.collect::<Option<Vec<_>>>()?.into_iter().max().filter(|at| *at > acknowledged)
-        };
-        missing
-            .next()
-            .or_else(everywhere)
-            .unwrap_or_else(|| found.map_or(self.end, |found| found.at.max(acknowledged)))
+        let led_without = offset.and_then(|offset| self.led_without(partition, offset, acknowledged));
+        let last_copy_gone = offset.and_then(|offset| partition.last_copy_gone(offset, acknowledged));
+
+        led_without.into_iter().chain(last_copy_gone).min().unwrap_or_else(|| {
+            self.lost_writes(partition).next().map_or(self.end, |found| found.at.max(acknowledged))
+        })
+    }
+
+    /// Returns the first time from `acknowledged` on at which a broker begins to lead without the record at `offset`.
+    ///
+    /// A leader that is down for its whole term does not count, because no follower truncates its log to match:
+    ///
+    /// 1. Brokers 1 and 2 lose power, and with it the record.
+    /// 2. The controller fences broker 1 first, and elects broker 2.
+    /// 3. Broker 3 is elected next, and still has the record.
+    fn led_without(&self, partition: &Partition, offset: i64, acknowledged: Micros) -> Option<Micros> {
+        let leaders: Vec<(Micros, Option<i32>)> =
+            partition.history.iter().map(|span| (span.from, span.value.leader)).collect();
+        let terms = spans::spans(&leaders, self.end);
+
+        terms.into_iter().filter(|term| term.to > acknowledged).find_map(|term| {
+            let leader = term.value?;
+            let since = term.from.max(acknowledged);
+            let log = partition.logs.get(&leader).filter(|log| !log.end.points().is_empty())?;
+
+            let status = &self.broker(&partition.cluster, leader).status;
+            let is_up =
+                status.iter().any(|span| !span.value.is_down() && span.from < term.to && since < span.to);
+            (is_up && log.end.at(since) <= offset).then_some(since)
+        })
     }
 
     pub(crate) fn lost_writes(&self, partition: &Partition) -> impl Iterator<Item = &Finding> {
