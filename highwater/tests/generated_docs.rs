@@ -8,6 +8,15 @@ use crate::docs::root;
 
 const UPDATE: &str = "tools/generate";
 
+const LABS_OPENING: &str = "A lab is a built-in scenario that answers one question about Kafka. \
+    `highwater run NAME` runs it, and explains what happens. `--variant` chooses one of its variants. \
+    `highwater scenarios NAME` prints its [file](../scenarios/labs), which you can copy and change.\n";
+
+const INCIDENTS_OPENING: &str = "An incident is a built-in scenario that replays a kind of failure from \
+    production. You run it like a lab. Its variant `repaired` shows the remedy.\n";
+
+const SCENARIO_COLUMNS: &str = "| name | question | variants |\n| --- | --- | --- |\n";
+
 /// The labs by subject, in the order in which to teach them.
 const SUBJECTS: &[(&str, &[&str])] = &[
     (
@@ -84,29 +93,26 @@ fn assert_current(page: &str, title: &str, source: &str, body: &str) {
 
 /// Escapes the characters of plain text that Markdown would take for markup.
 fn escape(text: &str) -> String {
-    text.replace("__", r"\_\_").replace('*', r"\*").replace('<', "&lt;")
+    text.replace("__", r"\_\_").replace('*', r"\*").replace('<', "&lt;").replace('|', r"\|")
 }
 
-/// Renders a scenario's question, with its notes and variants folded away as the answer.
-fn section(heading: &str, folder: &str, name: &str) -> String {
+/// Renders a scenario's question as a row of a table. The answer is left to the run, which prints the notes.
+fn scenario_row(folder: &str, name: &str) -> String {
     let path = root().join(format!("{folder}/{name}.json"));
     let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).expect("the base variant is valid");
+
     let question = scenario.about.as_deref().unwrap_or_else(|| panic!("{name} has no `about`"));
-    let mut text =
-        format!("\n{heading} {name}\n\n**{}**\n\n{}\n\n", escape(&scenario.title), escape(question));
-    text += "<details>\n<summary>What the run shows</summary>\n\n";
-    let notes: Vec<&str> = scenario.steps.iter().filter_map(|step| step.note.as_deref()).collect();
-    assert!(!notes.is_empty(), "{name} has no note that answers its question");
-    for note in notes {
-        text += &format!("- {}\n", escape(note));
-    }
-    for variant in &file.variants {
-        let changed = file.variant(Some(variant)).expect("the variant is valid");
-        let about = changed.about.expect("a variant has its own `about` or inherits one");
-        text += &format!("\n`--variant {variant}`: {}\n", escape(&about));
-    }
-    text + "\n</details>\n"
+    let has_note = scenario.steps.iter().any(|step| step.note.is_some());
+    assert!(has_note, "{name} has no note that answers its question");
+
+    let variants: Vec<String> = file.variants.iter().map(|variant| format!("`{variant}`")).collect();
+    format!(
+        "| `{name}` | **{}**<br>{} | {} |\n",
+        escape(&scenario.title),
+        escape(question),
+        variants.join(", ")
+    )
 }
 
 fn scenario_names(folder: &str) -> BTreeSet<String> {
@@ -118,29 +124,22 @@ fn scenario_names(folder: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_list_of_labs_is_current() {
-    let folder = "scenarios/labs";
-    let mut unlisted = scenario_names(folder);
-    let mut body =
-        "A lab is a built-in scenario that answers one question about Kafka. `highwater run NAME` runs it.\n"
-            .to_owned();
+fn the_list_of_labs_and_incidents_is_current() {
+    let labs = "scenarios/labs";
+    let mut unlisted = scenario_names(labs);
+    let mut body = LABS_OPENING.to_owned();
     for (subject, names) in SUBJECTS {
-        body += &format!("\n## {subject}\n");
+        body += &format!("\n## {subject}\n\n{SCENARIO_COLUMNS}");
         for name in *names {
             assert!(unlisted.remove(*name), "{name} is not a lab, or is listed twice");
-            body += &section("###", folder, name);
+            body += &scenario_row(labs, name);
         }
     }
     assert!(unlisted.is_empty(), "add {unlisted:?} to SUBJECTS");
-    assert_current("docs/labs.md", "Labs", folder, &body);
-}
 
-#[test]
-fn the_list_of_incidents_is_current() {
-    let folder = "scenarios/incidents";
-    let mut body = "An incident is a built-in scenario that replays a kind of failure from production. \
-        `highwater run NAME` runs it.\n"
-        .to_owned();
-    body.extend(scenario_names(folder).iter().map(|name| section("##", folder, name)));
-    assert_current("docs/incidents.md", "Incidents", folder, &body);
+    let incidents = "scenarios/incidents";
+    body += &format!("\n## Incidents\n\n{INCIDENTS_OPENING}\n{SCENARIO_COLUMNS}");
+    body.extend(scenario_names(incidents).iter().map(|name| scenario_row(incidents, name)));
+
+    assert_current("docs/labs.md", "Labs and incidents", "scenarios", &body);
 }

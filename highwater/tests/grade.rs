@@ -91,7 +91,7 @@ fn no_file_stops_the_marking_of_a_class() {
         "later.json found version 2",
         "the same content as copy.txt",
         "cut.json the file is damaged",
-        "essay.pdf this is no hand-in",
+        "essay.pdf this is no submission",
         "9 files: 2 of 6 solved, 4 not marked",
     ];
     // The second run finds the CSV of the first in the folder.

@@ -146,7 +146,7 @@ fn folder_with_inputs() -> Project {
     ]);
     project.write("docker-compose.yml", COMPOSE);
     project.write("lab.md", SHEET);
-    project.write("hand-ins/a.json", crate::grade::HAND_IN);
+    project.write("submissions/a.json", crate::grade::HAND_IN);
     project.write("node.properties", NODE);
     project.write("server.properties", NODE);
     project.write("kafka.yaml", &read("examples/kafka.yaml"));

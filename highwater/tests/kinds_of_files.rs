@@ -20,7 +20,7 @@ const FILES: &[(&str, &str)] = &[
     ("folder", "a folder of scenarios"),
     ("film", "a film"),
     ("film.gz", "a film"),
-    ("hand-in.json", "a student's hand-in"),
+    ("hand-in.json", "a student's submission"),
     ("history", "a history"),
     ("lines", "the lines of a sweep"),
     ("report", "a report in JSON"),

@@ -80,7 +80,7 @@ fn a_step_that_could_not_do_what_it_says_is_refused() {
         (json!({ "show": "Look", "hide": ["irs"] }), "isr"),
         (json!({ "show": "Look", "metric": "lag" }), "LAG"),
         (json!({ "show": "Try", "challenge": challenge("lost-writes") }), r#"did you mean "lost-write"?"#),
-        (json!({ "show": "Try", "challenge": challenge("duplicate"), "metric": "LAG" }), "write two stops"),
+        (json!({ "show": "Try", "challenge": challenge("duplicate"), "metric": "LAG" }), "write two steps"),
     ] {
         let error = Scenario::from_json(&format!("{:#}", lesson(json!([step])))).expect_err(expected);
         assert!(error.to_string().contains(expected), "{expected} is not in: {error}");
@@ -181,7 +181,7 @@ fn a_mistake_in_a_chapter_is_refused_with_its_place() {
             "has no command",
         ),
         (task_with(json!({ "steps": [{ "kill": "broker-2" }] })), "there is no node or client"),
-        (task_with(json!({ "steps": [{ "show": "Look" }] })), "it has no stops"),
+        (task_with(json!({ "steps": [{ "show": "Look" }] })), "they can show nothing"),
         (task_with(json!({ "set": { "/cluster/brokrs": 2 } })), r#"did you mean "brokers"?"#),
         (task_with(json!({ "set": { "/steps": [] } })), "no part of the start of a tab"),
         (task_with(json!({ "controls": ["cluster"] })), "marked on its own cluster"),

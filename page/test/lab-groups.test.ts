@@ -6,10 +6,11 @@ import { test } from "node:test";
 import { groupLabs, LAB_GROUPS, menuLabel } from "../src/view/lab-groups.ts";
 
 test("the menu has the groups and the order of docs/labs.md", () => {
-  const sections = readFileSync("../docs/labs.md", "utf8").split(/^## /m).slice(1);
+  const [labs] = readFileSync("../docs/labs.md", "utf8").split("\n## Incidents\n");
+  const sections = labs.split(/^## /m).slice(1);
   const documented = sections.map((section) => ({
     heading: section.split("\n")[0],
-    labs: [...section.matchAll(/^### (.+)$/gm)].map((found) => found[1]),
+    labs: [...section.matchAll(/^\| `(.+?)` /gm)].map((found) => found[1]),
   }));
   assert.deepEqual(LAB_GROUPS, documented, "Change LAB_GROUPS in src/view/lab-groups.ts to match docs/labs.md.");
 });

@@ -140,9 +140,10 @@ test("the simulator links back to the manual", async () => {
   await assertFits(page);
 });
 
-test("every lab has a link that runs it", async () => {
+test("browser.html leads to the list of labs, where each has a link that runs it", async () => {
   const page = await visit(`${base}browser.html`);
-  const links = await targets(page, "main h2 ~ p strong a");
+  await page.waitForURL(`${base}labs.html`);
+  const links = await targets(page, 'main td a[href*="#lab="]');
   const names = links.map((link) => link.split("#lab=")[1]);
   assert.deepEqual(names.map((name) => `${name}.json`).sort(), readdirSync("../scenarios/labs").sort());
   for (const [at, link] of links.entries()) {

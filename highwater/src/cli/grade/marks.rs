@@ -55,7 +55,7 @@ pub fn mark_file(file: &StudentFile, tasks: &TeacherTasks) -> MarkedFile {
     let mut marked = MarkedFile { file: file.name.clone(), ..MarkedFile::default() };
     match &file.content {
         Err(problem) => marked.notes.push(problem.clone()),
-        Ok(None) => marked.notes.push("this is no hand-in and no saved session".to_owned()),
+        Ok(None) => marked.notes.push("this is no submission and no saved session".to_owned()),
         Ok(Some(hand_in)) => {
             marked.student.clone_from(&hand_in.student);
             marked.tasks =

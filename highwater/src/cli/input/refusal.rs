@@ -109,7 +109,7 @@ fn describe(path: &Path, kind: FileKind, bytes: &[u8]) -> Option<(&'static str, 
         FileKind::JsonReport => {
             ("a report in JSON", repeat_reported_run(bytes).unwrap_or_else(|| REPEAT_BY_HAND.to_owned()))
         }
-        FileKind::HandIn => ("a student's hand-in", format!("mark it: highwater grade {file}")),
+        FileKind::HandIn => ("a student's submission", format!("mark it: highwater grade {file}")),
         FileKind::History => ("a history of clients", format!("check it: highwater check {file}")),
         FileKind::Trace => ("the trace of a run", "compare it with another trace, using `diff`".to_owned()),
         FileKind::Page => (

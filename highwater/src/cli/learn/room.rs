@@ -38,7 +38,7 @@ pub fn warning(film: &str) -> Option<Warning> {
     let text = format!(
         "the picture shows counts and bars in place of the messages of \"send\", because the run has {reason}"
     );
-    Some(Warning::new(None, text, "make the run simpler, or let the stops speak of counts and offsets"))
+    Some(Warning::new(None, text, "make the run simpler, or let the headlines speak of counts and offsets"))
 }
 
 fn why_no_letters(film: &Value, limits: &LetterLimits) -> Option<String> {

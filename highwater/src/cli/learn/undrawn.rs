@@ -49,9 +49,9 @@ pub fn warnings(chapter: &ScenarioFile, scenario: &Scenario) -> Vec<Warning> {
         }
         let help = match subject.tool {
             Some(tool) => format!(
-                "run {tool} in a \"command\" step before a stop with \"metric\", or in a prompt of \"type\""
+                "run {tool} in a \"command\" step before a step with \"metric\", or in a prompt of \"type\""
             ),
-            None => "students see only the effects, so describe the cause in a stop's \"note\"".to_owned(),
+            None => "students see only the effects, so describe the cause in a step's \"note\"".to_owned(),
         };
         warnings.push(Warning::new(line, format!("the picture does not show {}", subject.what), help));
         warned.push(subject);

@@ -59,7 +59,7 @@ fn remove_narration(steps: &mut [Step]) {
     for step in steps {
         step.note = None;
         match &mut step.verb {
-            Verb::Show(headline) => "a stop of the lesson".clone_into(headline),
+            Verb::Show(headline) => "a picture of the lesson".clone_into(headline),
             Verb::Repeat(repeat) => remove_narration(&mut repeat.steps),
             _ => {}
         }

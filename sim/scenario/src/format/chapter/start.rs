@@ -37,7 +37,8 @@ impl ChapterReader<'_> {
     pub(super) fn tree_of_tab(&self, tab: &Tree) -> Result<Tree, Diagnostic> {
         let steps = items(tab, "steps");
         if let Some(stop) = find_key(steps, "show") {
-            let error = stop.error("a set-up runs before the student sees the tab, so it has no stops");
+            let error =
+                stop.error("these steps run before the student sees the tab, so they can show nothing");
             return Err(error.help("move this step to the scenario's own \"steps\", which Watch shows"));
         }
 

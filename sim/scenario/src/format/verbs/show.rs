@@ -78,13 +78,13 @@ pub(super) const EXTRA_KEYS: [Field; 4] = [
             "racks",
             "offsets-topic",
         ])),
-        "show: The details to add to the picture, from this stop on. Default: those that matter in the run.",
+        "show: The details to add to the picture, from this step on. Default: those that matter in the run.",
     ),
     opt(
         "metric",
         Schema::Words(METRICS),
         "show: Draws a chart of this metric in place of the cluster. The lesson also shows the output of \
-         the commands that have run since the previous stop with a `metric`.",
+         the commands that have run since the previous step with a `metric`.",
     ),
     opt(
         "challenge",
@@ -114,8 +114,8 @@ fn check_keys(step: &Tree) -> Result<(), Diagnostic> {
     let Some(challenge) = step.field("challenge") else { return Ok(()) };
     if let Some(metric) = step.field("metric") {
         return Err(metric
-            .error("a stop with a challenge shows the cluster, and no metric")
-            .help("write two stops"));
+            .error("a step with a challenge shows the cluster, and no metric")
+            .help("write two steps"));
     }
     let violation = challenge.required("violation")?;
     check_checker_name(read::text(violation)?, &violation.span)
