@@ -18,7 +18,14 @@ from repository import COURSE, PROJECT_PAGES, ROOT, SIMULATOR, children, downloa
 # A part of mdBook's JSON form of a book.
 Item = dict[str, Any]
 
-LABS_PAGE = "browser.md"
+INVITATION = (
+    f"**Try it without installing:** [take the lessons]({COURSE}), [run a lab](labs.md), "
+    f"or [break a cluster]({SIMULATOR}#lab=free-play)."
+)
+LABS_INVITATION = (
+    f"**Click a lab's name to run it in your browser.** In [free play]({SIMULATOR}#lab=free-play), you break three "
+    f"brokers yourself. If you are new to Kafka, begin with [the lessons]({COURSE})."
+)
 # Code is matched first, so that what looks like a link in it stays as it is.
 CODE_OR_LINK = re.compile(
     r"(?P<ticks>`+)(?!`).*?(?<!`)(?P=ticks)(?!`)|(?P<opening>\]\(|^\[[^\]^\n]+\]: +)(?P<target>[^\s)]+)",
@@ -42,8 +49,11 @@ def main() -> None:
         if path.startswith("docs/") and path.endswith(".md"):
             links.errors.append(f"{path} is not in the manual: add it to docs/SUMMARY.md")
 
-    link_simulator(manual["docs/index.md"], manual["docs/labs.md"])
-    items.insert(1, chapter("Labs in the browser", LABS_PAGE, links.rewrite(labs_page(), f"docs/{LABS_PAGE}")))
+    front_page = manual["docs/index.md"]
+    front_page["content"] = add_after_introduction(front_page["content"], INVITATION)
+    labs_page = manual["docs/labs.md"]
+    labs_page["content"] = link_labs(add_after_introduction(labs_page["content"], LABS_INVITATION))
+
     items.append({"PartTitle": "Project"})
     items += [chapter(title, site_path(path), render(path, links)) for path, title in PROJECT_PAGES.items()]
     items.append(source_chapter(links))
@@ -94,49 +104,21 @@ def chapter(name: str, path: str, content: str, number: list[int] | None = None)
     return {"Chapter": {**fields, "sub_items": [], "parent_names": []}}
 
 
-def labs() -> dict[str, str]:
-    """Returns the file of each lab by its name."""
-    return {(ROOT / path).stem: path for path in children("scenarios/labs") if path.endswith(".json")}
+def add_after_introduction(markdown: str, paragraph: str) -> str:
+    title, introduction, rest = markdown.split("\n\n", 2)
+    return f"{title}\n\n{introduction}\n\n{paragraph}\n\n{rest}"
 
 
-def link_simulator(front_page: Item, answers: Item) -> None:
-    title, introduction, rest = front_page["content"].split("\n\n", 2)
-    invitation = (
-        f"**Try it without installing:** [take the lessons]({COURSE}), [run a lab]({LABS_PAGE}), "
-        f"or [break a cluster]({SIMULATOR}#lab=free-play)."
-    )
-    front_page["content"] = f"{title}\n\n{introduction}\n\n{invitation}\n\n{rest}"
-    for name in labs():
-        heading = re.compile(rf"^#+ `?{re.escape(name)}`?$", re.MULTILINE)
-        answers["content"] = heading.sub(rf"\g<0>\n\n[Run it in the browser]({SIMULATOR}#lab={name})\n", answers["content"])
+def link_labs(markdown: str) -> str:
+    """Gives each row an anchor, and links the name of each lab to the simulator, whose menu has no incidents."""
 
+    def replace(found: re.Match[str]) -> str:
+        name = found[1]
+        is_lab = f"scenarios/labs/{name}.json" in files()
+        cell = f"[`{name}`]({SIMULATOR}#lab={name})" if is_lab else f"`{name}`"
+        return f'| <span id="{name}"></span>{cell} |'
 
-def labs_page() -> str:
-    lines = [
-        "# Labs in the browser\n",
-        'The simulator runs in your browser. "Copy a link" gives an address that repeats your run on any device.\n',
-        f"**[Free play]({SIMULATOR}#lab=free-play)** starts three brokers that you [break with clicks or commands](page.md#free-play).",
-        f"If you are new to Kafka, begin with [the lessons]({COURSE}).",
-        "Each lab is a file in [`scenarios/labs`](../scenarios/labs).",
-    ]
-    paths = labs()
-    # The page of answers has the labs in teaching order, under their topics.
-    for level, name in re.findall(r"^(###?) (.+)$", (ROOT / "docs/labs.md").read_text("utf-8"), re.MULTILINE):
-        if level == "##":
-            lines.append(f"\n## {name}")
-        elif path := paths.get(name):
-            title, question = scenario_text(path, "title"), scenario_text(path, "about")
-            lines.append(f"\n**[{title}]({SIMULATOR}#lab={name})**\\")
-            lines.append(f"{question} [Answer](labs.md#{name}), [scenario](../{path})")
-    return "\n".join(lines)
-
-
-def scenario_text(path: str, key: str) -> str:
-    """Returns a string of a scenario as Markdown. Scenarios may have comments, which `json` refuses."""
-    found = re.search(rf'"{key}":\s*("(?:[^"\\]|\\.)*")', (ROOT / path).read_text("utf-8"))
-    if not found:
-        sys.exit(f'{path} has no "{key}", which the list of labs shows: add one')
-    return re.sub(r"[\\*_<\[\]|]", r"\\\g<0>", json.loads(found[1]))
+    return re.sub(r"^\| `([\w-]+)` \|", replace, markdown, flags=re.MULTILINE)
 
 
 def source_chapter(links: Links) -> Item:

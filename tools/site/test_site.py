@@ -1,11 +1,12 @@
 """Tests of how the site rewrites and checks links."""
 
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from link_check import broken_links
-from preprocessor import Links
+from preprocessor import Links, link_labs
 from repository import ROOT
 
 
@@ -31,6 +32,14 @@ def test_only_tracked_files_reach_the_site(link: str) -> None:
     links.rewrite(f"[a]({link})", "docs/page.md")
     assert len(links.errors) == 1
     assert links.targets == Links().targets
+
+
+def test_every_lab_and_no_incident_links_to_the_simulator() -> None:
+    page = link_labs((ROOT / "docs/labs.md").read_text("utf-8"))
+    labs = sorted(path.stem for path in (ROOT / "scenarios/labs").glob("*.json"))
+
+    assert sorted(re.findall(r"#lab=([\w-]+)", page)) == labs
+    assert all(f'id="{name}"' in page for name in [*labs, "full-disk"])
 
 
 def test_each_kind_of_broken_link_is_found(tmp_path: Path) -> None:
