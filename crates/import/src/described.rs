@@ -1,4 +1,7 @@
 //! The output of `kafka-topics --describe`, with tabs or with the spaces that a terminal makes of them.
+//!
+//! A field that Apache Kafka does not print, such as `Observers`, is a difference. So is an error message of the tool
+//! within the output.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,15 @@
 //! Decides which of a server's settings its node keeps, and applies Kafka's defaults where a scenario's differ.
+//!
+//! The scenario keeps the settings of servers and topics, with these exceptions:
+//!
+//! - A setting whose value has the wrong type, such as `min.insync.replicas=two`, is a defect.
+//! - A setting that Highwater does not simulate, such as tiered storage, is a difference, unless it concerns only
+//!   matters such as metrics or logins.
+//! - A server's setting that Kafka does not know is harmless, because Kafka ignores it too.
+//! - A misspelt durability setting, such as `min.insync.replica`, is a difference that gives the right name.
+//! - A topic's setting that Kafka does not know is a difference.
+//! - `confluent.…` is harmless in an image of Apache Kafka, such as `cp-kafka`; otherwise a difference, unless it is
+//!   `false` or concerns Confluent's licence, monitoring, security or tools.
 
 use std::collections::BTreeMap;
 

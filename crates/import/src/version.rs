@@ -1,4 +1,7 @@
 //! Decides which version of Kafka a cluster runs as, and reports each assumption.
+//!
+//! A guessed version, like that for a tag such as `latest`, is a difference only where versions behave differently: if
+//! unclean elections are enabled, or if the nodes disagree on `min.insync.replicas` or `default.replication.factor`.
 
 use broker_core::config::Release;
 use scenario::ClusterFact;

@@ -53,7 +53,7 @@ pub struct CompareArgs {
     programs: Permission,
     #[command(flatten)]
     seed: OneSeed,
-    /// The most seeds of Highwater's core in which to look for Kafka's outcome
+    /// The most seeds of Highwater's brokers in which to look for Kafka's results
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     core_seeds: u64,
     /// Number of parallel runs [default: the number of cores]
@@ -295,8 +295,8 @@ fn limits(comparison: &Comparison) -> String {
 fn results(comparison: &Comparison) -> String {
     let result = |differences: usize| match differences {
         0 => "SAME".to_owned(),
-        1 => "DIFFERS in 1 outcome".to_owned(),
-        count => format!("DIFFERS in {count} outcomes"),
+        1 => "DIFFERS in 1 result".to_owned(),
+        count => format!("DIFFERS in {count} results"),
     };
     let seeds = match comparison.core_seeds {
         1 => "1 seed".to_owned(),

@@ -105,7 +105,7 @@ enum Command {
     Audit(audit::AuditArgs),
     /// Run a scenario on Highwater and on versions of Apache Kafka, and show what differs
     ///
-    /// Kafka runs once in the simulator. Its outcome differs only if none of many seeds of Highwater has it. Exits with
+    /// Kafka runs once in the simulator. Its result differs only if none of many seeds of Highwater has it. Exits with
     /// 0 if nothing differs, and with 1 otherwise.
     Compare(compare::CompareArgs),
     /// Measure the cost and benefit of durability settings over many seeds

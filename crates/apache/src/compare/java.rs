@@ -2,6 +2,11 @@
 //!
 //! Each becomes a stand-in: a program that keeps the client's name, settings and place in the run. What such a program
 //! cannot do is refused, and what it cannot show is left out on both sides of the comparison.
+//!
+//! A stand-in reports when it sends each message, and what its callbacks and polls return. A Java application cannot
+//! tell a failed message from an indefinite one, so only their sum is compared.
+//!
+//! Stand-ins do not need `--allow-programs`, and do not allow a scenario's own programs.
 
 use reports::{OutageKind, RunReport};
 use scenario::condition::{ClientFigure, FieldCheck, FieldType, Figure, Named, Test};

@@ -1,4 +1,17 @@
 //! The form to which a run is reduced for a comparison: a number or a set of facts for each subject.
+//!
+//! - Of the result: The verdict, broken guarantees, and faults that had no effect.
+//! - Of each step: Whether it holds, and how long it takes.
+//! - Of each command: Its exit code and the lines that it prints.
+//! - Of each client: Its numbers of messages and transactions, its last error, the errors of its failed messages, its
+//!   latencies, and its longest outage.
+//! - Of each group: Its state, members, rebalances, committed offsets, lag and longest outage, and what it has
+//!   processed, reprocessed or missed.
+//! - Of each program or mirror: Its numbers of results or copies, a program's crashes, and a mirror's failover.
+//! - Of each topic: How many messages are present, lost or removed.
+//! - Of each partition: Its changes of leader, ISR and eligible leader replicas, its last replicas and its leader
+//!   epoch.
+//! - Of the nodes: Halts, the time until a failed broker is fenced, and the elections and epochs of the quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 

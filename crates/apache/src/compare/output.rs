@@ -2,6 +2,8 @@
 //!
 //! Each line counts twice. Without its numbers, it must occur in some seed. With its numbers, it must not be missing if
 //! all seeds print it. So the seeds decide which numbers are a matter of chance.
+//!
+//! Ids and timestamps are masked.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,19 @@
 //! Judges the outcomes of one run by those of the core's seeds.
+//!
+//! **A fact**, such as an error or a change of leader, differs if Kafka has it and no seed does. It also differs if
+//! every seed has it and Kafka does not.
+//!
+//! Each outcome may match another seed. But one seed must have Kafka's verdict, its failed steps, and losses or
+//! duplicates for the same clients. The report names that seed if it is not the first.
+//!
+//! **Two versions of Kafka** differ from each other if at least one differs from the seeds, and their values are
+//! further apart than the seeds explain.
+//!
+//! An outcome that matches no seed is undecided in three cases:
+//!
+//! - Fewer than ten seeds are comparable. For example, the other seeds have placed a new topic on other brokers.
+//! - Kafka has a new fact, but at least 2% of the seeds also have a fact that no other seed has.
+//! - Kafka's run has no value, such as the lag of a group whose partition has no leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

@@ -2,6 +2,21 @@
 //!
 //! Seeds vary latencies, but hardly the phase of a periodic timer, which follows from the moment at which a node has
 //! started. Kafka's nodes start at another pace. So a time may be off by one period of each timer that it depends on.
+//!
+//! **A count** must be exact if it is equal in all seeds. Otherwise it may be outside their range by half of that
+//! range. A count of messages may be further off, by what the clients send during their tolerance in the list below. In
+//! any case, a count differs if it is above twice the highest count of the seeds, or below half of the lowest.
+//!
+//! **A time** must be near the time of some seed. The tolerance is a tenth of the seeds' range, plus one period of each
+//! timer that the time depends on:
+//!
+//! - until a broker is fenced: `broker.heartbeat.interval.ms` (2 s with Kafka's defaults).
+//! - outages and latencies of clients, and most steps: that heartbeat, and the longest backoff of a client or a
+//!   follower (3 s with Kafka's defaults).
+//! - outages of groups, expectations, commands and rolls: the longest heartbeat of a broker or a consumer, and that
+//!   backoff (up to 6 s with Kafka's defaults).
+//!
+//! The tolerances come from the settings at the start. A program counts as a consumer with the default heartbeat.
 
 use reports::RunReport;
 use scenario::{Client, ClientKind, Scenario};

@@ -2,6 +2,8 @@
 //!
 //! A step such as `stop` can take equally long in all seeds, and a little longer on Kafka. Its duration has a tolerance.
 //! But a producer sends one more message in that time, and so all counts that follow from it are one higher too.
+//!
+//! The same holds for a shorter step and fewer messages. This does not apply to lost, missing or duplicated messages.
 
 use reports::RunReport;
 use scenario::{ClientKind, Scenario};

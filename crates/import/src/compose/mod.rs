@@ -2,6 +2,17 @@
 //!
 //! `load` and `merge` combine the files into one definition for each service, `service` reads a definition, and
 //! `container` decides what its containers are to Kafka. `harmless` lists the keys that a scenario may lack.
+//!
+//! Health checks, resource limits, labels, logging, restart policies and options of the JVM are harmless. So are
+//! applications and other services beside Kafka. The topics that an application creates in its own code are not in the
+//! scenario.
+//!
+//! Besides unknown keys, these things are differences:
+//!
+//! - an unset `${VARIABLE}` in a setting, in a server's command, or in a command that creates topics;
+//! - a mount or a variable that changes the image's start script, such as `/docker-entrypoint-initdb.d`;
+//! - a volume for the logs that is not local, such as one on NFS;
+//! - an omitted service whose name or image suggests that it is a broker, or that it manages topics.
 
 mod container;
 mod harmless;

@@ -5,6 +5,23 @@
 //!    `Candidate` for each cluster. `skipped` adds one for each cluster in a format that is not supported.
 //! 3. The only candidate, or the one that the user has chosen, goes to the same readers as named files do.
 //! 4. `skipped` makes a difference of every other file that may bear on that cluster.
+//!
+//! Each of these is one cluster:
+//!
+//! - a compose file, together with its override file, `.env`, and the files that it includes or mounts.
+//! - `server.properties` files that name the same quorum, together with nothing else.
+//! - Strimzi's `Kafka`, together with the node pools and topics that have its label, in any folder.
+//! - workloads that run Kafka, together with their ConfigMaps, Services and ZooKeeper, and Jobs that create topics.
+//! - values for Bitnami's chart, together with the `Chart.yaml` that depends on it, or the resource of Argo CD, Flux,
+//!   K3s or Kustomize that installs it.
+//! - a root module of Terraform, together with its local modules and `terraform.tfvars`.
+//!
+//! Each environment is a cluster of its own. `values-prod.yaml` is merged over `values.yaml`, and `prod.tfvars` over
+//! `terraform.tfvars`. An optional compose file such as `compose.prod.yaml` is an environment if it changes the cluster
+//! or adds a difference. If two of Strimzi's clusters have the same name, a topic belongs to the nearer cluster, or to
+//! both if they are equally near.
+//!
+//! If needed values are only in an example such as `.env.example`, the import uses that file and reports a difference.
 
 mod candidate;
 mod charts;

@@ -1,4 +1,17 @@
 //! Accounts for the files that no reader gets: as clusters that are not supported, as differences, or as a count.
+//!
+//! A skipped file is a difference if it may bear on the cluster:
+//!
+//! - a file for Kafka that has invalid syntax, or is larger than 1 MiB;
+//! - a patch of Kustomize, a template of a `KafkaTopic`, or a script that gives the chart further values;
+//! - a script, a Terraform module or a list of topics that is not a part of the cluster;
+//! - source code that creates topics, unless it plainly gives each three replicas;
+//! - another compose file that has the cluster's ZooKeeper or topics, in which case the difference gives the command
+//!   that reads the files together;
+//! - a link that leads out of the folder.
+//!
+//! The search leaves out documents, caches, and folders such as `.git` and `node_modules`. It opens source code only if
+//! its path has a word such as `kafka` or `topic`, so it can miss topics that applications create.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

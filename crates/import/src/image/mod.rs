@@ -1,4 +1,20 @@
 //! Kafka's container images. Each has its own way from variables and mounted files to a server's settings.
+//!
+//! Each image has its own base settings, which certain environment variables override. The import ignores variables
+//! that the image would not read:
+//!
+//! - apache/kafka. Base: `/mnt/shared/config/server.properties`, if that is mounted. Variables: `KAFKA_…`.
+//! - confluentinc/cp-kafka, cp-server. Base: Kafka's defaults. Variables: `KAFKA_…`.
+//! - confluentinc/confluent-local. Base: the image's defaults for one node. Variables: `KAFKA_…`.
+//! - bitnami/kafka. Base: Kafka's sample `server.properties`. Variables: `KAFKA_CFG_…`, and some 30 older names.
+//! - wurstmeister/kafka. Base: Kafka's sample `server.properties`. Variables: `KAFKA_…`, `KAFKA_CREATE_TOPICS`.
+//! - debezium/kafka. Base: Kafka's sample `server.properties`. Variables: `KAFKA_…`, `NODE_ID`, `NODE_ROLE`,
+//!   `ZOOKEEPER_CONNECT`, `CREATE_TOPICS`.
+//! - strimzi/kafka, or any container whose command runs `kafka-server-start`. Base: the file that the command names.
+//!   Variables: only those that the command passes to `--override`.
+//! - any other image with a server's variables, such as `KAFKA_PROCESS_ROLES`. Base:
+//!   `/opt/kafka/config/server.properties`, if that is mounted. Variables: `KAFKA_…`, `KAFKA_CFG_…`,
+//!   `KAFKA_CREATE_TOPICS`.
 
 mod container;
 mod listeners;

@@ -1,4 +1,8 @@
 //! Clusters on Kubernetes: Strimzi's resources, plain workloads, and the values of Bitnami's Helm chart.
+//!
+//! Keys for probes, resources, labels, metrics, permissions and clients' access are harmless. Any other key that the
+//! import does not use is a difference, such as Strimzi's `tieredStorage`. An empty value is harmless where it means
+//! the default. It does not mean that in Strimzi's `rack: {}`, or in a chart's `replicaCount: null`.
 
 mod environment;
 mod harmless;

@@ -1,4 +1,11 @@
 //! The resources beside those of the cluster: most have no bearing on it, but some scale, patch or isolate it.
+//!
+//! These resources are differences:
+//!
+//! - an autoscaler for the servers;
+//! - a NetworkPolicy that does not let the pods of a pool or a StatefulSet connect to each other;
+//! - a resource of Kustomize, Flux or Argo CD that patches the cluster;
+//! - a resource of an unknown kind that mentions Kafka, such as another operator's topic.
 
 use std::rc::Rc;
 

@@ -5,6 +5,26 @@
 //! Highwater's nodes and to `stricter`. `connections` then follows each address through a [`Network`].
 //!
 //! A problem is a defect only if the files leave no doubt about it. Otherwise it is a difference.
+//!
+//! These are defects:
+//!
+//! - The server's release of Kafka refuses its settings. For example, `inter.broker.listener.name` names no listener.
+//! - The address of a broker, a controller or ZooKeeper leads nowhere, to another server, or to a port without a
+//!   suitable listener.
+//! - Two brokers advertise the same address, or two servers need the same port.
+//! - A broker advertises a port of `localhost` that Docker forwards to another broker or to a closed port.
+//! - A container listens on an address that is not its own.
+//! - A compose file runs Confluent's image in KRaft mode without `CLUSTER_ID`.
+//!
+//! Each address is resolved from the server that connects to it:
+//!
+//! - In compose files, by the names of services, containers and hosts; networks, with their aliases and fixed
+//!   addresses; `links`, `extra_hosts`, `network_mode` and `ports`.
+//! - In plain workloads on Kubernetes, by the DNS names of pods, and the selectors and ports of Services.
+//! - In properties files, by the rules of `machines`.
+//!
+//! A list of listeners that a script computes is a difference. So is a listener for `localhost` that Docker publishes
+//! at another port than the advertised one.
 
 mod connections;
 mod entry;

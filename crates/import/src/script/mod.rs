@@ -9,7 +9,34 @@
 //! - `programs`, `utilities`, `sed`, `streams` and `content` model programs and files.
 //! - `tools`, `start` and `lifetime` collect the result.
 //!
-//! **The result is that of bash, or there is a difference.** That holds under the assumptions that `docs/import.md` lists.
+//! **The result is that of bash, or there is a difference.** That holds under these assumptions:
+//!
+//! - The container starts for the first time, and its `sh` behaves like bash.
+//! - Waiting ends. A topic counts as created if that depends only on the clock or on a probe, such as `nc`, `curl` or
+//!   `kafka-topics --list`.
+//! - A program succeeds unless the script provides for its failure. A check such as `[ -d /data ] || exit 1` passes.
+//! - The image does not set a variable for which the script has a default, as in `${REPLICAS:-3}`.
+//! - An unknown value of an option is one word, and contains no further options or commands.
+//! - A program of the image, other than a `.sh` file, creates no topics and changes only the files that its arguments
+//!   name.
+//! - The result does not depend on the order of an associative array's keys, or on the timing of background commands.
+//!
+//! The import follows variables, arrays, arithmetic, conditions, loops, functions, pipes, here-documents and other
+//! mounted scripts. It knows the usual forms of utilities such as `cat`, `cp`, `cut`, `envsubst`, `grep` and `sed`. A
+//! server gets the variables and the properties file as they are when the script starts it.
+//!
+//! The output of any other program is unknown. A topic or a setting that depends on an unknown value is a difference.
+//! So are a script that is missing, has a syntax error or takes too long, and a construct that is not evaluated, such
+//! as `getopts`.
+//!
+//! These are differences too:
+//!
+//! - A server's command never starts Kafka, or starts it in the background and then ends.
+//! - A command or a lifecycle hook deletes the log directory.
+//! - A topic is created through a REST API, or only after the server has stopped.
+//! - `sudo` or `su -` runs a command that needs the container's variables.
+//! - A script with `set -u` uses a variable that the files do not set. Credentials and variables such as `KAFKA_HOME`
+//!   are taken to be set.
 
 mod assignments;
 mod builtins;

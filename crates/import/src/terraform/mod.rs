@@ -7,6 +7,19 @@
 //! 4. Every argument that they have not read is a difference, unless it is in the tables of `harmless`.
 //!
 //! The files are refused if the brokers depend on a value that only `terraform apply` would know.
+//!
+//! Arguments for names, security, networks, monitoring and capacity do not affect a verdict. These things are
+//! differences:
+//!
+//! - Any other argument of a cluster, a configuration or a topic that the import does not read.
+//! - A resource or a remote module for Kafka that the import does not read, such as `kafka_quota`.
+//! - A script that creates topics, for example in a provisioner or in `user_data`. The import recognises Kafka's tools
+//!   there, but does not follow the script.
+//! - A topic that depends on an unknown value, or has a `count` above 2,000. The scenario lacks that topic.
+//! - A configuration with a fixed `revision`, because the cluster may have older settings than the files.
+//! - A file such as `prod.tfvars` that would change a value, if the user has passed no file of values.
+//! - A cluster that is turned off, as with `count = 0`, if there is no other cluster.
+//! - A `.tf.json` file.
 
 mod arguments;
 mod configuration;

@@ -1,4 +1,6 @@
 //! The topics that an audit adds: one with the cluster's defaults, and two for transactions.
+//!
+//! A declared topic with the default settings and at least three replicas takes the place of `any-topic`.
 
 use scenario::{Caveat, ClusterFact, Scenario, Topic};
 

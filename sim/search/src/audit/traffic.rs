@@ -1,4 +1,8 @@
 //! The clients of an audit, and how much they send.
+//!
+//! If it simulates more than 50 topics or about 400 partitions, the audit sends less. The interval between messages is
+//! then a fifth of `--max-outage`, but at least 1 s and at most 4 s. A group's reported outage includes this interval,
+//! because the group has nothing to read meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,13 @@
 //! The values of Bitnami's Helm chart for Kafka.
+//!
+//! - The version of Kafka comes from `image.tag`. Without that key, the import chooses Kafka 3.5, 3.9 or 4.0 by the
+//!   chart's version.
+//! - The chart's version comes from `Chart.yaml`, from the resource that installs it, or from a `helm install` with
+//!   these values in the folder.
+//! - Version 24 of the chart replaced keys such as the top-level `replicaCount`. Version 32 replaced `extraConfig`. If
+//!   the values have such a key and the version is not known, that is a difference.
+//! - Two listeners with the same name or port are a defect. Keys that replace the generated listeners, such as
+//!   `listeners.advertisedListeners`, are differences.
 
 mod keys;
 mod listeners;

@@ -1,4 +1,13 @@
 //! Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic`, as its operator turns them into pods and topics.
+//!
+//! - The nodes' ids come from `status.nodeIds`, from `strimzi.io/next-node-ids`, or else from the order of the pools'
+//!   names.
+//! - Without an `entityOperator`, the import assumes that a standalone Topic Operator creates the topics.
+//! - JBOD volumes become log directories.
+//! - With `rack.topologyKey`, a node's rack is its zone. With `rack.envVarName`, the rack is the value of that variable
+//!   in `template.kafkaContainer.env`.
+//! - A listener that the operator refuses is a defect. Examples are a repeated name, a reserved port, and an Ingress
+//!   without hosts.
 
 mod keys;
 mod listeners;

@@ -1,4 +1,12 @@
 //! StatefulSets and Deployments that run Kafka or ZooKeeper, and Jobs that create topics.
+//!
+//! If a voter's readiness probe checks the broker, the quorum must be able to form before any pod is ready. Such a
+//! probe is a difference unless the StatefulSet has `podManagementPolicy: Parallel` and its Service has
+//! `publishNotReadyAddresses: true`.
+//!
+//! Logs on an `emptyDir`, or on no volume, end with their pod. Logs on a `hostPath`, or on a claim that several pods
+//! share, are a difference. So are a `subPathExpr` that changes with each new pod, and a workload whose selector does
+//! not match its pods.
 
 mod keys;
 mod readiness;

@@ -9,6 +9,15 @@
 //!
 //! 1. In the run that kills broker 1, the only replica of `__consumer_offsets` is on broker 2.
 //! 2. In the run that kills broker 2, it is on broker 1.
+//!
+//! All values of `retention.ms` from one day on count as the same, because no run is that long.
+//!
+//! Equal topics need not have the same assignment. What counts is how many replicas their partitions lose at most and
+//! at least, whether a leader is among those, and which settings their brokers have. So a topic with two replicas in
+//! one rack never gets the result of a topic that is spread over the racks.
+//!
+//! Groups that read equal topics are simulated once too, and so is the unclean election of equal topics. `--replay`
+//! shows the run of a representative, and then lists every subject that fails with it.
 
 mod class;
 mod exposure;
