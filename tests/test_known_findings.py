@@ -32,7 +32,7 @@ def diverged() -> Film:
 
 def test_an_undone_truncation_is_known_and_documented() -> None:
     (name,) = known_findings.kafka_bugs_in(diverged())
-    assert f"\n## {name}\n" in (Path(__file__).parents[1] / "docs/kafka-bugs.md").read_text("utf-8")
+    assert f"\n### {name}\n" in (Path(__file__).parents[1] / "docs/kafka-bugs.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize(
