@@ -15,7 +15,7 @@ const PAGES = [
   "README.md",
   "docs/start/first-lab.md",
   "docs/start/first-program.md",
-  "docs/guides/audit.md",
+  "docs/audit.md",
   "docs/guides/replay-an-incident.md",
 ];
 const SCREEN = { width: 1280, height: 720 };
