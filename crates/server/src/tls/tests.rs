@@ -92,7 +92,7 @@ fn client_certificate_is_verified_in_both_versions() {
 /// The answers of Apache Kafka, which `tests/interop/certificates` records.
 const RECORDED: &str = include_str!("../../tests/data/certificates.txt");
 
-/// The cases that Kafka accepts and Highwater refuses, as docs/security.md says.
+/// The cases that Kafka accepts and Highwater refuses, as `trust.rs` says.
 const UNSUPPORTED: [&str; 6] = [
     "a signature with RSA of 1024 bits and SHA-384",
     "a signature with RSA-PSS of 1024 bits",

@@ -4,6 +4,17 @@
 //! The verifier of rustls applies the rules of the web, which differ in both directions: any certificate of its trust
 //! store can sign others, and it refuses what the usual commands of `keytool` and `openssl` produce.
 //! `tests/data/certificates.txt` has Apache Kafka's answer for each rule here.
+//!
+//! As in Java, a chain may have at most ten certificates. A server's chain must not use SHA-1 if it ends at an authority
+//! installed on the machine.
+//!
+//! Kafka accepts these algorithms in the other side's certificates, but Highwater does not:
+//!
+//! - P-521, Ed448, DSA, and RSA above 8192 bits;
+//! - SHA-224, SHA-3, and ECDSA with SHA-1 or SHA-512;
+//! - RSA below 2048 bits, as the key of a client or server;
+//! - RSA below 2048 bits, as the key of an authority that signs with SHA-384 or PSS;
+//! - RSA-PSS signatures whose salt and hash differ in length.
 
 use std::sync::LazyLock;
 
