@@ -81,7 +81,7 @@ fn faults(unapplied: &[UnappliedFault]) -> Vec<String> {
     let sentence = |(reason, mut steps): (Unapplied, Vec<String>)| {
         let reason = match reason {
             Unapplied::NeverFired => "Never fired",
-            Unapplied::HitNothing => "No effect, because it hit nothing",
+            Unapplied::HitNothing => "No effect, because it found nothing to act on",
             Unapplied::AlreadyDown => "No effect, because the process was down",
             Unapplied::Failed => "Could not be applied",
             Unapplied::NotReached => "Not reached",
