@@ -7,7 +7,7 @@ use reports::Verdict;
 use crate::project::{Printed, Project};
 use crate::sweeps;
 
-const GUIDE: &str = include_str!("../../docs/guides/ci.md");
+const GUIDE: &str = include_str!("../../docs/ci.md");
 const SCENARIO: &str = "scenarios/orders.json";
 const JOB_FENCE: &str = "sh checked-by=highwater/tests/ci_guide.rs";
 

@@ -60,7 +60,7 @@ pub fn new(args: &NewArgs) -> Result<u8, String> {
             let file = quote_path(&args.file);
             out::plain(&format!(
                 "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n\n\
-                 In CI, try every plan of faults for each push (see docs/guides/ci.md):\n\n  \
+                 In CI, try every plan of faults for each push (see docs/ci.md):\n\n  \
                  highwater sweep {file} --max-faults 1 --fail-on-loss\n",
                 args.file.display()
             ));

@@ -1,141 +1,122 @@
 //! The reasons why a guarantee may not apply to a finding, and their labels in reports.
+//!
+//! The manual's table of allowed cases is generated from the doc comments of the list, so each is written for users.
 
-/// The kind of cause that exempts a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ExemptionKind {
-    /// The producer does not wait for an acknowledgement.
-    AcksZero,
-    /// Only the leader acknowledges a write.
-    AcksOne,
-    /// A retried batch may be duplicated, or be appended after later batches.
-    NotIdempotent,
-    /// A replica that lacked records was elected.
-    UncleanElection,
-    /// Unflushed data may be lost.
-    PowerLoss,
-    /// Even flushed data may be lost.
-    LyingSyncs,
-    /// A disk was replaced by an empty one.
-    WipedDisk,
-    /// A disk was replaced by an earlier snapshot of itself.
-    StaleDisk,
-    /// Data on a disk was corrupted.
-    FlippedBit,
-    /// An IO error took a log directory offline.
-    FailedDisk,
-    /// Without eligible leader replicas, a loss on one replica can spread to all of them.
-    WithoutElr,
-    /// A `read_uncommitted` consumer may read aborted records.
-    ReadsUncommitted,
-    /// Two processes with the same `group.instance.id` may own the same partition.
-    SharedInstance,
-    /// Two members may own a partition if one received a new assignment while committing for the old one,
-    /// which it applies first.
-    OutdatedAssignment,
-    /// A delayed request may end another transaction of the same producer.
-    SharedTransactionEpoch,
-    /// A delayed batch may open a transaction that is never ended.
-    VerificationDisabled,
-    /// A delayed copy of a batch may be appended again once the producer's state has expired.
-    ProducerIdExpired,
-    /// The same with a `delivery.timeout.ms` that is not known to be too long. State expires by the timestamp of the
-    /// producer's last batch, and a batch can arrive after its producer has given up on it.
-    IdleProducerExpired,
-    /// After the leader has restarted, a batch other than the producer's last one may be appended again.
-    LastBatchOnly,
-    /// A command sent the same message, so it is there twice although each producer sent it once.
-    SentByCommand,
-    /// A program sent a record that looks like the same message.
-    SentByProgram,
-    /// Retention or a command deleted a program's input before the program fetched it.
-    InputDeleted,
-    /// Two groups copy the same messages into the topic.
-    CopiedTwice,
-    /// A message also reaches the topic through another topic, or through a cycle.
-    MultipleRoutes,
-    /// No guarantee covers the records of a deleted topic.
-    TopicDeleted,
-    /// A consumer continues at the position that `auto.offset.reset` selects.
-    OutOfRange,
-    /// A group whose offsets have expired starts over.
-    OffsetsExpired,
-    /// A group whose offsets were reset or deleted starts over.
-    OffsetsReset,
-    /// A replica that was out of the ISR for longer than markers are retained never learns how a transaction
-    /// ended.
-    MarkersDeleted,
-    /// A leader commits under the old value until it has applied the new one.
-    MinIsrRaised,
-    /// A removed replica stayed in the ELR and was added again.
-    StayedEligible,
-    /// A commit that got no response arrived after a later commit.
-    LateCommit,
-    /// With `group.protocol=consumer`, a member joins again in the background, and its pending commit is then accepted.
-    CommitAfterRejoin,
-    /// A mirror that starts again copies everything after its stored position.
-    MirrorRestarted,
-    /// A mirror has failed to write a record, but has written later ones.
-    MirrorTaskFailed,
-    /// A mirror compares and commits a group's offsets in two requests, and the group can commit in between.
-    MirrorSyncedOffsets,
-    /// A message that could not be read is not known to be lost: there is no guarantee that a partition is
-    /// always readable.
-    Unreadable,
+macro_rules! exemption_kinds {
+    ($($(#[$doc:meta])* $kind:ident = $label:literal,)*) => {
+        /// The kind of cause that exempts a finding.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum ExemptionKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl ExemptionKind {
+            /// All kinds, in the order of the list.
+            pub const ALL: &[ExemptionKind] = &[$(ExemptionKind::$kind,)*];
+
+            /// Returns the label used in reports and JSON. Scripts may compare it.
+            pub const fn label(self) -> &'static str {
+                match self {
+                    $(ExemptionKind::$kind => $label,)*
+                }
+            }
+        }
+    };
 }
 
-impl ExemptionKind {
-    /// Returns the label used in reports and JSON. Scripts may compare it.
-    pub const fn label(self) -> &'static str {
-        match self {
-            ExemptionKind::AcksZero => "acks=0",
-            ExemptionKind::AcksOne => "acks=1",
-            ExemptionKind::NotIdempotent => "retries without idempotence",
-            ExemptionKind::UncleanElection => "unclean election",
-            ExemptionKind::PowerLoss => "power loss without fsync",
-            ExemptionKind::LyingSyncs => "power loss after syncs that lied",
-            ExemptionKind::WipedDisk => "a disk was wiped",
-            ExemptionKind::StaleDisk => "a disk was replaced by a stale one",
-            ExemptionKind::FlippedBit => "a bit flipped on a disk",
-            ExemptionKind::FailedDisk => "a disk failed",
-            ExemptionKind::WithoutElr => "a loss on one disk without eligible leader replicas",
-            ExemptionKind::ReadsUncommitted => "isolation.level=read_uncommitted",
-            ExemptionKind::SharedInstance => "two processes with one group.instance.id",
-            ExemptionKind::OutdatedAssignment => {
-                "a consumer took over an assignment that had changed meanwhile"
-            }
-            ExemptionKind::SharedTransactionEpoch => "transaction.version below 2",
-            ExemptionKind::VerificationDisabled => "transaction.partition.verification.enable=false",
-            ExemptionKind::ProducerIdExpired => "producer.id.expiration.ms below delivery.timeout.ms",
-            ExemptionKind::IdleProducerExpired => {
-                "producer.id.expiration.ms: the producer's state had expired"
-            }
-            ExemptionKind::LastBatchOnly => "a restarted broker knows only the last batch of each producer",
-            ExemptionKind::SentByCommand => "a command sent it as well",
-            ExemptionKind::SentByProgram => "a program sent it as well",
-            ExemptionKind::InputDeleted => "the input was deleted before it was fetched",
-            ExemptionKind::CopiedTwice => "two groups copy it there",
-            ExemptionKind::MultipleRoutes => "copies come there in several ways",
-            ExemptionKind::TopicDeleted => "the topic was deleted",
-            ExemptionKind::OutOfRange => "auto.offset.reset gave another position",
-            ExemptionKind::OffsetsExpired => "offsets.retention.minutes: the group's offsets have expired",
-            ExemptionKind::OffsetsReset => "somebody has reset the group's offsets",
-            ExemptionKind::MarkersDeleted => {
-                "delete.retention.ms below the time that a replica was out of the ISR"
-            }
-            ExemptionKind::MinIsrRaised => {
-                "min.insync.replicas was raised, and the leader had not heard of it"
-            }
-            ExemptionKind::StayedEligible => "a replica that was removed stayed in the ELR and came back",
-            ExemptionKind::LateCommit => "a commit that had timed out came behind a later one",
-            ExemptionKind::CommitAfterRejoin => {
-                "a member that had joined again committed for a lost partition"
-            }
-            ExemptionKind::MirrorRestarted => "a mirror restarted without exactly-once mode",
-            ExemptionKind::MirrorTaskFailed => "a mirror could not write a record",
-            ExemptionKind::MirrorSyncedOffsets => "a mirror committed a translated offset",
-            ExemptionKind::Unreadable => "the partition could not be read to its end",
-        }
-    }
+exemption_kinds! {
+    /// A message that was never committed may be lost, because its producer does not wait for an acknowledgement.
+    AcksZero = "acks=0",
+    /// A message that was never committed may be lost, because only the leader has acknowledged it.
+    AcksOne = "acks=1",
+    /// A message that a producer or a mirror has retried may be duplicated. Messages may be in the wrong order if a
+    /// batch was resent, whole or in parts, after a later batch.
+    NotIdempotent = "retries without idempotence",
+    /// A committed message may be lost if a setting or a command permitted an unclean election, and the new leader
+    /// lacks the message.
+    UncleanElection = "unclean election",
+    /// A replica may lose what it had not flushed.
+    PowerLoss = "power loss without fsync",
+    /// After the fault `lying_sync` and a power loss, a disk may lack even what its broker had flushed.
+    LyingSyncs = "power loss after syncs that lied",
+    /// The replicas on that disk lose all their messages.
+    WipedDisk = "a disk was wiped",
+    /// A restored disk may lack what its broker had written, and the replicas of its partitions may differ.
+    StaleDisk = "a disk was replaced by a stale one",
+    /// The replicas of that partition may differ. If the broker has led the partition, violations are allowed at
+    /// all offsets that it held when the bit flipped.
+    FlippedBit = "a bit flipped on a disk",
+    /// The replicas in a log directory may lose their messages after an IO error has taken it offline.
+    FailedDisk = "a disk failed",
+    /// A committed message may be lost if a disk fault destroyed the copy of the ISR's last member.
+    WithoutElr = "a loss on one disk without eligible leader replicas",
+    /// The consumer may read an aborted message.
+    ReadsUncommitted = "isolation.level=read_uncommitted",
+    /// Two members of a group may own the same partition.
+    SharedInstance = "two processes with one group.instance.id",
+    /// Two members may own a partition if one of them received a new assignment while it committed for the old
+    /// assignment. This is Kafka's bug A54.
+    OutdatedAssignment = "a consumer took over an assignment that had changed meanwhile",
+    /// A late request can end the producer's next transaction, and so commit what the producer aborted, or the
+    /// reverse. A program's result may then be missing or repeated, if a request to end an earlier transaction got
+    /// no response and the producer's epoch is unchanged.
+    SharedTransactionEpoch = "transaction.version below 2",
+    /// With `transaction.version` below 2, a late batch may open a transaction that never ends.
+    VerificationDisabled = "transaction.partition.verification.enable=false",
+    /// The leader has forgotten the producer. So a retried message may be duplicated, and a batch may have a wrong
+    /// sequence number or an old epoch.
+    ProducerIdExpired = "producer.id.expiration.ms below delivery.timeout.ms",
+    /// A leader can forget a producer with any `delivery.timeout.ms`, with the same effects. The state expires by
+    /// the timestamp of the producer's last batch, and a batch can arrive after its producer has given up on it.
+    IdleProducerExpired = "producer.id.expiration.ms: the producer's state had expired",
+    /// After the leader has restarted, a batch other than the producer's last one may be appended again. This is
+    /// Kafka's bug A52.
+    LastBatchOnly = "a restarted broker knows only the last batch of each producer",
+    /// A message may be duplicated, because a command sent a copy of it.
+    SentByCommand = "a command sent it as well",
+    /// A message may be duplicated, because a program sent a copy of it.
+    SentByProgram = "a program sent it as well",
+    /// A program's result may be missing, because retention or a command deleted its input.
+    InputDeleted = "the input was deleted before it was fetched",
+    /// A message may be duplicated, because two groups of transactional clients copy it into the topic.
+    CopiedTwice = "two groups copy it there",
+    /// A message may be duplicated, because it also reaches the topic through another topic, a cycle or a mirror.
+    MultipleRoutes = "copies come there in several ways",
+    /// Deleting a topic ends the guarantees for its messages. If the topic is created again, the guarantees apply
+    /// to its new messages. They do not apply to a group or a mirror that still uses an offset of the deleted
+    /// topic.
+    TopicDeleted = "the topic was deleted",
+    /// A consumer or a mirror may skip or repeat offsets after its position was out of range.
+    OutOfRange = "auto.offset.reset gave another position",
+    /// The group starts over. So two transactions may consume one message, and duplicate it.
+    OffsetsExpired = "offsets.retention.minutes: the group's offsets have expired",
+    /// After its offsets were reset or deleted, two transactions of the group may consume one message, and
+    /// duplicate it.
+    OffsetsReset = "somebody has reset the group's offsets",
+    /// Compaction has removed the marker that ends a transaction before a replica had fetched it. The transaction
+    /// may never end, or be committed although its producer aborted it, or the reverse.
+    MarkersDeleted = "delete.retention.ms below the time that a replica was out of the ISR",
+    /// A committed message may be lost if the leader still used the old value when it committed the message.
+    /// `scenarios/faults/min-isr-raised-late.json` shows this.
+    MinIsrRaised = "min.insync.replicas was raised, and the leader had not heard of it",
+    /// A replica that may be elected as the leader can lack committed messages. This is Kafka's bug A51.
+    StayedEligible = "a replica that was removed stayed in the ELR and came back",
+    /// A committed offset may go back if a commit timed out while its consumer may still have been in the group,
+    /// and arrived after a later commit.
+    LateCommit = "a commit that had timed out came behind a later one",
+    /// With `group.protocol=consumer`, a committed offset may go back if a member lost the partition, joined again,
+    /// and committed before its next poll.
+    CommitAfterRejoin = "a member that had joined again committed for a lost partition",
+    /// The mirror may duplicate messages, because it copies everything after its stored position again.
+    MirrorRestarted = "a mirror restarted without exactly-once mode",
+    /// The mirror may skip that record, and copy later ones.
+    MirrorTaskFailed = "a mirror could not write a record",
+    /// A committed offset may go back. A mirror compares and commits a group's offsets in two requests, and the
+    /// group can commit in between.
+    MirrorSyncedOffsets = "a mirror committed a translated offset",
+    /// The violation `unseen` is always allowed. The message may still be there, and Kafka does not guarantee that
+    /// a partition can always be read.
+    Unreadable = "the partition could not be read to its end",
 }
 
 impl ExemptionKind {

@@ -151,7 +151,7 @@ checkers! {
     DifferentState = "different-state",
     /// A field of a program's result differs from the value that `fields` in its `delivery` gives.
     WrongResult = "wrong-result",
-    /// Long after the last fault, a program still sends new inputs to dead letters, or to other places than its
+    /// Long after the last fault, a program still sends new inputs to dead letters, or elsewhere than its
     /// `routes` allow.
     WrongRoute = "wrong-route",
     /// A program with `"crashes": "fail"` has crashed.

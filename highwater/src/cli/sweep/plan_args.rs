@@ -14,7 +14,7 @@ const MOST_FAULTS: i64 = 9;
 pub struct PlanArgs {
     /// Try every plan of up to N faults in place of the scenario's own, and say how many the cluster survives
     ///
-    /// The shortest plans come first. The default is then one seed, and --shard divides the plans. See docs/plans.md.
+    /// The shortest plans come first. The default is then one seed, and --shard divides the plans. See docs/seeds.md.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=MOST_FAULTS))]
     pub max_faults: Option<u32>,

@@ -115,7 +115,7 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
         )
         .with_values(&[CHECKERS])
         .taking(
-            "a list of [checkers](checker-names.md), of names of [invariants](invariants.md) or of [violations on a topic](#a-violation), or [`has` \
+            "a list of [checkers](checkers.md), of names of [invariants](invariants.md) or of [violations on a topic](#a-violation), or [`has` \
              and `lacks`](#violations)",
         ),
         opt(

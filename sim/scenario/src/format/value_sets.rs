@@ -9,7 +9,7 @@ use crate::mutants::Mutant;
 use crate::syntax::value_set::{Listing, ValueSet};
 
 pub(super) const CHECKERS: ValueSet =
-    ValueSet::long(violation_names, Listing::Page { noun: "a checker", path: "checker-names.md" });
+    ValueSet::long(violation_names, Listing::Page { noun: "a checker", path: "checkers.md" });
 
 pub(super) const MUTANTS: ValueSet = ValueSet::long(
     || Mutant::all().map(Mutant::name).collect(),
