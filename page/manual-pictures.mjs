@@ -11,18 +11,11 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
-const PAGES = [
-  "README.md",
-  "docs/start/first-lab.md",
-  "docs/start/first-program.md",
-  "docs/audit.md",
-  "docs/guides/replay-an-incident.md",
-];
+const PAGES = ["docs/index.md", "docs/start/first-program.md", "docs/audit.md", "docs/guides/write-a-failover.md"];
 const SCREEN = { width: 1280, height: 720 };
 /** Each picture of a run, and the file that shows it. */
 const RUNS = {
-  "kill-broker-1.png": "README/run.html",
-  "acks-1-loses.png": "first-lab/run.html",
+  "acks-1-loses.png": "index/run.html",
   "first-program.png": "first-program/pages/billing-seed-1.html",
 };
 
@@ -37,7 +30,7 @@ const scratch = mkdtempSync(join(tmpdir(), "highwater-pictures-"));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
 const files = join(scratch, "files");
 execFileSync(join(root, ".ci/manual"), ["--keep", files, binary, ...PAGES], { cwd: root, stdio: "inherit" });
-copyFileSync(join(files, "replay-an-incident/incident.svg"), join(images, "incident.svg"));
+copyFileSync(join(files, "write-a-failover/incident.svg"), join(images, "incident.svg"));
 
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
 const page = await browser.newPage({ viewport: SCREEN, colorScheme: "light", reducedMotion: "reduce" });
