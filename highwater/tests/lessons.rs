@@ -181,7 +181,7 @@ fn a_mistake_in_a_chapter_is_refused_with_its_place() {
             "has no command",
         ),
         (task_with(json!({ "steps": [{ "kill": "broker-2" }] })), "there is no node or client"),
-        (task_with(json!({ "steps": [{ "show": "Look" }] })), "they can show nothing"),
+        (task_with(json!({ "steps": [{ "show": "Look" }] })), "these steps run before"),
         (task_with(json!({ "set": { "/cluster/brokrs": 2 } })), r#"did you mean "brokers"?"#),
         (task_with(json!({ "set": { "/steps": [] } })), "no part of the start of a tab"),
         (task_with(json!({ "controls": ["cluster"] })), "marked on its own cluster"),

@@ -1,4 +1,8 @@
 //! Runs a lab sheet from a file: shows each command with its output, and lists the lines that did not run as written.
+//!
+//! A file with a fenced code block is read as Markdown, whatever its name. So is one with a link definition, unless it
+//! has unindented commands of Kafka or Docker. Any other `.txt` or `.sh` file counts as one block. If a quote or a loop
+//! is never closed, the remaining lines of its block run one by one.
 
 mod blocks;
 mod files;

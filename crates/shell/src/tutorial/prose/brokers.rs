@@ -1,4 +1,4 @@
-//! Finds the sentences that name a broker.
+//! Finds the sentences that name a broker, also with a word such as "node", "server", "leader" or `kafka2`.
 //!
 //! There are too many ways to say "stop broker 2" for a list of verbs. So a clause that names a broker counts as an
 //! instruction, unless it has the form of a description. The lists of forms only rank a sentence: a word that they

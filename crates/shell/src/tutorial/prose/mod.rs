@@ -2,6 +2,9 @@
 //!
 //! Only plain imperatives to wait or to end a command are followed, because a wrong guess would change the lab
 //! without a trace. Other instructions are only found, so that they can be listed.
+//!
+//! Of the steps that name no broker, only plain ones such as "Delete the topic" are listed, and only if no code block
+//! follows in their section.
 
 mod brokers;
 mod end;

@@ -84,7 +84,7 @@ pub(super) const EXTRA_KEYS: [Field; 4] = [
         "metric",
         Schema::Words(METRICS),
         "show: Draws a chart of this metric in place of the cluster. The lesson also shows the output of \
-         the commands that have run since the previous step with a `metric`.",
+         the commands that have run since the previous `show`, and any checked output that no chart has shown.",
     ),
     opt(
         "challenge",
