@@ -153,6 +153,38 @@ fn the_code_map_is_complete() {
 }
 
 #[test]
+fn the_code_map_lists_each_crate_after_its_dependencies() {
+    let map = read("ARCHITECTURE.md");
+    let row_of = |folder: &str| -> usize {
+        map.find(&format!("\n| `{folder}` | ")).unwrap_or_else(|| panic!("the code map omits {folder}"))
+    };
+
+    let workspace = read("Cargo.toml");
+    let crates: Vec<(&str, &str)> = workspace
+        .lines()
+        .filter_map(|line| line.split_once(" = { path = \""))
+        .filter_map(|(name, rest)| Some((name, rest.split_once('"')?.0)))
+        .filter(|(_, folder)| !folder.starts_with("tests/"))
+        .collect();
+    assert!(crates.len() > 20, "only {} crates were found", crates.len());
+
+    for &(_, folder) in &crates {
+        let row = row_of(folder);
+        let manifest = read(format!("{folder}/Cargo.toml"));
+        let section = manifest.split("\n[").find(|section| section.starts_with("dependencies]"));
+        let used: Vec<&str> =
+            section.unwrap_or_default().lines().filter_map(|line| line.split(['.', ' ']).next()).collect();
+
+        for &(name, dependency) in &crates {
+            assert!(
+                !used.contains(&name) || row_of(dependency) < row,
+                "the code map must list {dependency} before {folder}, which depends on it"
+            );
+        }
+    }
+}
+
+#[test]
 fn the_contents_list_every_page_once() {
     let contents = "docs/SUMMARY.md";
     let mut listed: Vec<String> =
