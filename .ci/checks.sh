@@ -42,7 +42,8 @@ job merge scripts
 check scripts 15 "$languages linters page-modules" ".ci/scripts"
 check workflows 5 "actionlint linters" "actionlint"
 check manual-links 5 "python mdbook" "tools/site/build --manual-only"
-check script-tests 5 "linters mdbook" "pytest --quiet -p no:cacheprovider .ci tools/site tools/package tests/test_known_findings.py"
+check script-tests 5 "linters mdbook" \
+  "pytest --quiet -p no:cacheprovider .ci tools/json_output tools/site tools/package tests/test_known_findings.py"
 # Advisories are skipped: their database is not in a package registry.
 check licences 10 cargo-deny "cargo deny check --hide-inclusion-graph licenses bans sources"
 
@@ -69,6 +70,7 @@ check simulated-kafka 20 "checked python java" "tests/interop/releases --highwat
 
 job merge manual
 check manual 20 "checked $languages kcat $databases" ".ci/manual $checked"
+check json-keys 10 "checked linters kcat" "target/lint/bin/python tools/json_output/check-keys $checked"
 
 job merge targets background
 check other-workspaces 80 rustfmt "
@@ -194,6 +196,7 @@ check library 30 clippy "
 check rdkafka 30 rustfmt "tests/interop/rdkafka/run"
 
 job nightly kafka
+check json-keys-full 20 "checked linters kcat java" "target/lint/bin/python tools/json_output/check-keys $checked --kafka 3.9.1"
 check releases 120 "checked python java kcat" "tests/interop/releases --highwater $checked"
 check lessons-on-kafka 70 "checked java page-modules chromium" "cd page && HIGHWATER=../$checked LESSON_SEEDS=20 KAFKA=4.3.1 node check course"
 

@@ -1,4 +1,7 @@
-/** The parts of a film that the cluster view reads. Older films lack them. `docs/film.md` describes them. */
+/**
+ * The parts of a film that the cluster view reads. Older films lack them.
+ * `docs/schemas/film.schema.json` describes them.
+ */
 
 import type { Column } from "./format.ts";
 

@@ -1,4 +1,7 @@
-/** The film's file format, described in `docs/film.md`. Only the fields that the page reads are declared. */
+/**
+ * The film's file format, described in `docs/schemas/film.schema.json`.
+ * Only the fields that the page reads are declared.
+ */
 
 import type { FilmDetails } from "./details.ts";
 import type { FilmMechanism } from "./mechanism.ts";
@@ -162,7 +165,7 @@ export interface FilmViolation {
   readonly remedy?: TriedChange | null;
 }
 
-/** The part of a film's `results` that the page uses. `docs/output.md` describes it. */
+/** The part of a film's `results` that the page uses. `docs/json.md` describes it. */
 export interface Results {
   readonly summary?: string;
   readonly invariants?: readonly Record<"name" | "kind" | "condition" | "outcome" | "summary", string>[];

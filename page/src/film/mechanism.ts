@@ -1,4 +1,7 @@
-/** What the films of lessons and of sessions tell about the inside of a small cluster. `docs/film.md` describes it. */
+/**
+ * What the films of lessons and of sessions tell about the inside of a small cluster.
+ * `docs/schemas/film.schema.json` describes it.
+ */
 
 import type { Lasting } from "./details.ts";
 import type { Column } from "./format.ts";

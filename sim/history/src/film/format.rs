@@ -1,4 +1,5 @@
-//! The document of a film, for writing and for reading. `docs/film.md` describes it, and `page/src/film/format.ts` reads it.
+//! The document of a film, for writing and for reading. `docs/schemas/film.schema.json` describes it, and
+//! `page/src/film/format.ts` reads it.
 //!
 //! The names and the order of the fields are a public interface. `None` is written as `null` unless a field says otherwise.
 //! Keys that earlier builds did not write are optional, and those that only the page needs are not read.
