@@ -1,4 +1,7 @@
 //! The errors of Kafka that a correct request can get.
+//!
+//! None blames the request, as MESSAGE_TOO_LARGE does, or reports something untrue, as PRODUCER_FENCED would. A correct
+//! program would act on such an error, and could then fail the test.
 
 use wire::ErrorCode;
 use world::intercept;

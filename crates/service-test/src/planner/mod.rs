@@ -8,6 +8,10 @@
 //! - It adds faults to episodes after which the program did something new, as a coverage-guided fuzzer does.
 //! - It follows a new warning with kills and restarts, which turn a bad habit into a violation.
 //!
+//! A *point* is an action at which the program can fail: a kind of request to Kafka or to a dependency, or a write to a
+//! file or to standard output. An *outcome* is what goes wrong there. *Something new* is a new order of requests, a new
+//! warning or a new crash.
+//!
 //! A plan depends only on its seed and on the runs that were observed before it.
 
 mod aim;

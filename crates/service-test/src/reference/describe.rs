@@ -66,13 +66,13 @@ impl Reference {
             limits.push(format!("--ignore-field {name} had no effect, since no result has such a field."));
         }
         if self.has_survey_failed {
-            let text = "A further run without faults, with shifted clocks, has failed. So a wrong field or route may not show.";
+            let text = "A further run without faults, with shifted clocks, has failed. So a wrong field or sink may not show.";
             limits.push(text.to_owned());
         }
         let places = self.comparison.used_places();
         if self.comparison.routes_vary {
             let places = Vec::from_iter(places.iter().map(|place| self.setup.label(place))).join(", ");
-            limits.push(format!("An input's route varies without faults, so it may go to any of {places}."));
+            limits.push(format!("An input's sink varies without faults, so it may go to any of {places}."));
         } else if self.setup.options.http.response_id.is_some() && !self.setup.options.dead_letters.is_empty()
         {
             limits
@@ -237,7 +237,7 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
         .map(|(fate, inputs)| format!("{inputs} had {}", describe(fate)))
         .collect();
     let rest: u64 = fates.iter().skip(MAX_FATES).map(|(_, inputs)| **inputs).sum();
-    parts.extend((rest > 0).then(|| format!("{rest} had other outcomes")));
+    parts.extend((rest > 0).then(|| format!("{rest} had other results")));
     format!("In the runs without faults, of {all} from {source}, {}.", parts.join("; "))
 }
 

@@ -98,7 +98,7 @@ pub fn print_note(setup: &Setup) -> &'static str {
         "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
          other faults for this seed. Name the topics with --to."
     } else {
-        "note: this scenario requires one result for each input. A test adds the fan-out, routes and filters that a run \
+        "note: this scenario requires one result for each input. A test adds the fan-out, sinks and filters that a run \
          without faults shows."
     }
 }

@@ -1,5 +1,8 @@
 //! Runs the gate: the failures that the team has saved, and then the named faults as [`planner::gate`] groups them.
 //!
+//! If a run with several faults fails, its faults are tried one by one, and the first that fails is reported. A fault
+//! whose request does not come is tried alone, and then from the program's start.
+//!
 //! [`planner::gate`]: crate::planner::gate
 
 use std::collections::VecDeque;

@@ -135,7 +135,7 @@ pub struct HttpArgs {
     /// Send HTTP requests to the program as its input, such as 'POST :8080/orders'
     ///
     /// The path is a template, --value is the body, and --header adds headers. No request is retried. One that gets a
-    /// 2xx status needs its results; any other may have them in all places or in none. After the faults, the program
+    /// 2xx status needs its results; any other may have all of its results or none. After the faults, the program
     /// must accept requests again.
     #[arg(
         long,

@@ -133,11 +133,12 @@ impl Summary<'_> {
         }
 
         let points = &self.results.basis.points;
-        let mut text = format!("The search found {} of failure", counted(points.len() as u64, "point"));
+        let kinds = counted(points.len() as u64, "kind");
+        let mut text = format!("The search found {kinds} of requests and writes");
         let in_recovery = points.values().filter(|point| point.only_in_recovery).count();
         text.extend((in_recovery > 0).then(|| format!(", {in_recovery} of them only after a fault")));
         let (fired, all) = self.combinations();
-        let _ = write!(text, ", and tried {fired} of their {all} outcomes.");
+        let _ = write!(text, ", and tried {fired} of the {all} faults that can hit them.");
         text.extend((fired < all).then_some(" More --seeds or a --budget try more."));
         (!points.is_empty() && !self.results.has_failure()).then_some(text)
     }

@@ -26,7 +26,7 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
     id: ObjectId::Delivery,
     name: "a delivery",
     doc: "A program reads *inputs*, such as orders, and writes *results*, such as invoices. A delivery says \
-          where both are, and which guarantee Highwater checks. Each entry of `to` is called a *place*. A \
+          where both are, and which guarantee Highwater checks. Each entry of `to` is called a *sink*. A \
           result belongs to the input whose name or id it contains, such as `shop-12`. \
           [Programs](programs.md) and [Services](services.md) explain the checks.",
     fields: &[
@@ -82,7 +82,7 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             "result_id",
             Schema::Text,
             "The part of a result that holds the id of its input. Write the part as for `id`. If `to` has \
-             several places and a result lacks this part, Highwater searches the whole result for an id. \
+             several sinks and a result lacks this part, Highwater searches the whole result for an id. \
              Default: the whole result is searched.",
         ),
         super::record_schemas::RESULT_SCHEMAS,
@@ -90,12 +90,12 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             "expected",
             Schema::Either(&[Schema::List(&RULE), ANY], "a list of result rules, or \"any\""),
             "The results that each input needs. The last rule that matches an input applies. With \
-             `\"any\"`, an input may have any number of results. Default: one result, in any place of `to`.",
+             `\"any\"`, an input may have any number of results. Default: one result, in any sink of `to`.",
         ),
         opt(
             "distinct",
             TEXTS,
-            "The places of `to` in which an input never needs two equal results. In these places, a second \
+            "The sinks of `to` in which an input never needs two equal results. In these sinks, a second \
              equal result is a duplicate, and does not count towards `expected`.",
         ),
         opt(
@@ -106,16 +106,16 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
         opt(
             "routes",
             Schema::List(&ROUTE),
-            "The places to which inputs must go again once the program has recovered. The last route that \
+            "The sinks to which inputs must go again once the program has recovered. The last route that \
              matches an input applies. Default: any input may become a dead letter.",
         ),
         opt(
             "state",
             Schema::Map(&STATE),
-            "For places of `to`, the content that each must have at the end. For the place `\"command\"`, \
+            "For sinks of `to`, the content that each must have at the end. For the sink `\"command\"`, \
              give the lines that the command must print, in any order. For a topic, give the last value of \
              each key. `\"any\"` accepts any content. Highwater does not count the results of each input in \
-             these places, unless `expected` asks for results there.",
+             these sinks, unless `expected` asks for results there.",
         ),
     ],
 });
@@ -155,11 +155,11 @@ const RULE: Schema = Schema::Object(&Object {
         ),
         opt(
             "results",
-            Schema::Either(&[COUNTS, Schema::List(&COUNTS)], "counts by place, or a list of alternatives"),
-            "The number of results in each place, as in `{ \"invoices\": 2 }`. With a list of such objects, \
-             an input must match any one of them. A place is a topic, an HTTP stub, `\"stdout\"` or \
+            Schema::Either(&[COUNTS, Schema::List(&COUNTS)], "counts by sink, or a list of alternatives"),
+            "The number of results in each sink, as in `{ \"invoices\": 2 }`. With a list of such objects, \
+             an input must match any one of them. A sink is a topic, an HTTP stub, `\"stdout\"` or \
              `\"command\"`. The second command in `to` is called `\"command 2\"`. Default: one result, in \
-             any place.",
+             any sink.",
         ),
     ],
 });
@@ -171,7 +171,7 @@ const FIELD: Schema = Schema::Object(&Object {
           has repeated results, one with the right value is enough. A result that belongs to several inputs \
           is not checked.",
     fields: &[
-        req("place", Schema::Text, "The place of `to` that has the results."),
+        req("place", Schema::Text, "The sink of `to` that has the results."),
         req(
             "field",
             Schema::Text,
@@ -197,7 +197,7 @@ const ROUTE: Schema = Schema::Object(&Object {
         req(
             "places",
             TEXTS,
-            "The places of `to`, and the topics of dead letters, in which these inputs may have results.",
+            "The sinks of `to`, and the topics of dead letters, in which these inputs may have results.",
         ),
     ],
 });
@@ -262,7 +262,7 @@ pub type InputNumbers = BTreeMap<String, Vec<RangeInclusive<u32>>>;
 pub struct Expected {
     /// `None` for all inputs.
     pub inputs: Option<InputNumbers>,
-    /// Alternatives. Without any, one result in any place is enough.
+    /// Alternatives. Without any, one result in any sink is enough.
     pub results: Vec<Counts>,
 }
 
@@ -280,7 +280,7 @@ fn selects(inputs: Option<&InputNumbers>, producer: &str, number: u32) -> bool {
         .is_some_and(|range| range.contains(&number))
 }
 
-/// The places to which some inputs go while nothing is broken.
+/// The sinks to which some inputs go while nothing is broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     /// `None` for all inputs.

@@ -319,7 +319,7 @@ fn a_contradictory_delivery_is_refused() {
         ("'to': 'a', 'distinct': ['b']", "\"b\" is not in"),
         ("'to': 'a', 'distinct': ['a']", "needs numbers of results"),
         ("'to': {}", "needs either"),
-        ("'to': ['command', { 'command': ['a'] }]", "two places"),
+        ("'to': ['command', { 'command': ['a'] }]", "two sinks"),
         ("'to': 'a', 'dead_letters': ['a']", "also in"),
         ("'to': 'a', 'expected': [{ 'results': { 'b': 1 } }]", "\"b\" is not in"),
         ("'to': 'a', 'expected': [{ 'results': [] }]", "no alternative"),

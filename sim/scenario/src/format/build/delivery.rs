@@ -109,7 +109,7 @@ fn check_places(tree: &Tree, delivery: &Delivery) -> Result<(), Diagnostic> {
         let name = delivery.place(index);
         if (0..index).any(|earlier| delivery.place(earlier) == name) {
             return Err(sink
-                .error(format!("two places in \"to\" have the name \"{name}\""))
+                .error(format!("two sinks in \"to\" have the name \"{name}\""))
                 .help("remove or rename one"));
         }
     }
@@ -156,7 +156,7 @@ fn find_sink(
 ) -> Result<usize, Diagnostic> {
     let names: Vec<String> = (0..delivery.to.len()).map(|sink| delivery.place(sink)).collect();
     names.iter().position(|name| name == place).ok_or_else(|| {
-        let help = format!("its places are \"{}\"", names.join("\", \""));
+        let help = format!("its sinks are \"{}\"", names.join("\", \""));
         error(format!("\"{place}\" is not in \"to\"")).help(help)
     })
 }
