@@ -11,12 +11,12 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
-const PAGES = ["docs/index.md", "docs/start/first-program.md", "docs/audit.md", "docs/guides/write-a-failover.md"];
+const PAGES = ["docs/index.md", "docs/guides/test-a-service.md", "docs/audit.md", "docs/guides/write-a-failover.md"];
 const SCREEN = { width: 1280, height: 720 };
 /** Each picture of a run, and the file that shows it. */
 const RUNS = {
   "acks-1-loses.png": "index/run.html",
-  "first-program.png": "first-program/pages/billing-seed-1.html",
+  "first-program.png": "test-a-service/pages/billing-seed-1.html",
 };
 
 if (process.argv.length !== 3) {

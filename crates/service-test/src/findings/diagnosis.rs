@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn each_name_is_in_the_manual_and_matches_only_its_own_kind() {
-        let manual = include_str!("../../../../docs/gate.md");
+        let manual = include_str!("../../../../docs/services.md");
         for kind in KINDS {
             assert!(manual.contains(&format!("| `{}", kind.name())), "{kind:?}");
             for text in [kind.name().to_owned(), describe(&kind)] {
