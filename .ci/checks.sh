@@ -157,8 +157,8 @@ check package-digests 30 packages "
 check page-simulator 30 "packaged page-modules chromium" "
   page/check-wasm page/highwater.wasm $packaged 5
   cd page && HIGHWATER=../$packaged node check simulator"
-check installed-wheel 15 packages ".ci/installed wheel $wheel"
-check installed-git 45 python ".ci/installed git"
+check installed-wheel 15 "packages kcat" ".ci/installed wheel $wheel"
+check installed-git 45 "python kcat" ".ci/installed git"
 check site 30 "packaged python mdbook page-modules chromium" "
   tools/site/build --binary $packaged --simulator page/highwater.wasm.xz
   tools/site/check"
