@@ -79,7 +79,7 @@ fn rule(id: &str, outcome: &Outcome) -> Value {
         (_, Some((title, help))) => (title.to_owned(), help),
         (_, None) => (
             format!("The checker {id} found a violation"),
-            "Run the command after \"Reproduce with\" for the explanation. docs/checkers.md lists the guarantees.",
+            "Run the command after \"Reproduce with\" for the explanation. docs/invariants.md lists the guarantees.",
         ),
     };
     let title = message(&title);

@@ -10,7 +10,7 @@ use crate::syntax::tree::Tree;
 const CAVEAT: Schema = Schema::Object(&Object {
     id: ObjectId::Caveat,
     name: "a difference or a defect",
-    doc: "[`highwater import`](import.md) writes these entries. Remove an entry when it is no longer true.",
+    doc: "[`highwater import`](audit.md#import-a-cluster) writes these entries. Remove an entry when it is no longer true.",
     fields: &[
         req("text", Schema::Text, "A description of the difference or the defect."),
         opt("file", Schema::Text, "The imported file in which it was found."),

@@ -9,19 +9,19 @@ use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
 pub(crate) const LANGUAGE: Field = opt(
     "language",
     Schema::Text,
-    "In a [chapter](chapters.md): the language of its texts, as a tag such as `\"nb\"` or `\"pt-BR\"`. \
+    "In a [chapter](lessons.md): the language of its texts, as a tag such as `\"nb\"` or `\"pt-BR\"`. \
      Default: English.",
 );
 
 pub(crate) const LABELS: Field = opt(
     "labels",
     Schema::Map(&Schema::Text),
-    "In a [chapter](chapters.md): texts that replace the page's own. `highwater learn --print-labels` \
+    "In a [chapter](lessons.md): texts that replace the page's own. `highwater learn --print-labels` \
      prints their keys.",
 );
 
 pub(crate) const KEY: Field =
-    opt("chapter", CHAPTER, "The tabs Try, Type and Check of a [chapter](chapters.md). A run ignores them.");
+    opt("chapter", CHAPTER, "The tabs Try, Type and Check of a [chapter](lessons.md). A run ignores them.");
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 const CONTROLS: Schema = Schema::List(&Schema::Words(Control::WORDS));
@@ -41,7 +41,7 @@ const SET_UP: Field = opt(
 const CHAPTER: Schema = Schema::Object(&Object {
     id: ObjectId::Chapter,
     name: "a chapter",
-    doc: "A [chapter](chapters.md) has up to four tabs, which all use the scenario's cluster. The tab Watch \
+    doc: "A [chapter](lessons.md) has up to four tabs, which all use the scenario's cluster. The tab Watch \
           plays the scenario's own steps.",
     fields: &[
         opt(
@@ -70,7 +70,7 @@ const TRY: Schema = Schema::Object(&Object {
     fields: &[
         opt("show", Schema::Text, "The headline before the first click."),
         NOTE,
-        opt("controls", CONTROLS, "The [controls](chapters.md#controls) to offer first. Default: all."),
+        opt("controls", CONTROLS, "The [controls](lessons.md#controls) to offer first. Default: all."),
     ],
 });
 
@@ -115,7 +115,7 @@ const TASK: Schema = Schema::Object(&Object {
         opt(
             "controls",
             CONTROLS,
-            "The [controls](chapters.md#controls) that the student may use, by a click or by a command. \
+            "The [controls](lessons.md#controls) that the student may use, by a click or by a command. \
              Default: all but `\"cluster\"`, which a task cannot have.",
         ),
         opt(
