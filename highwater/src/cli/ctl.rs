@@ -69,7 +69,7 @@ enum Verb {
     /// Check everything that clients have done so far for lost and duplicated messages
     ///
     /// Exits with 0 for a pass, 3 for a violation, 1 if clients did nothing that could be checked or an intercept
-    /// never fired, and 2 if there is no verdict.
+    /// never fired, 6 if a bug in Highwater has stopped a node, and 2 if there is no verdict.
     Check(CheckArgs),
     /// Print the nodes, topics, groups and faults as JSON
     State,

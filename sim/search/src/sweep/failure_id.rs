@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Display};
 
-use checkers::Detail;
+use checkers::{Detail, ExemptionKind};
 use reports::scope::Unapplied;
 use reports::{RunReport, Verdict};
 use serde::{Deserialize, Serialize};
@@ -174,9 +174,13 @@ pub fn covers_mistake(stored: Option<&str>, found: Option<&str>) -> bool {
 impl Display for FailureId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            FailureId::Violation { checker, mistake: Some(cause), .. }
-            | FailureId::Violation { checker, exemption: Some(cause), .. } => {
-                write!(f, "{checker} ({cause})")
+            FailureId::Violation { checker, mistake: Some(mistake), .. } => {
+                write!(f, "{checker} ({mistake})")
+            }
+            FailureId::Violation { checker, exemption: Some(name), .. } => {
+                // A file of a later release can name a kind that this one lacks.
+                let kind = ExemptionKind::ALL.iter().find(|kind| format!("{kind:?}") == *name);
+                write!(f, "{checker} ({})", kind.map_or(name.as_str(), |kind| kind.label()))
             }
             FailureId::Violation { checker, .. } => f.write_str(checker),
             FailureId::Invariant { name } => write!(f, "the {}", reports::invariant_title(name, 0)),
@@ -208,6 +212,12 @@ mod tests {
             exemption: exemption.map(str::to_owned),
             mistake: mistake.map(str::to_owned),
         }
+    }
+
+    #[test]
+    fn an_exemption_is_shown_in_the_words_of_reports() {
+        assert_eq!(loss(Some("AcksOne"), None).to_string(), "lost-write (acks=1)");
+        assert_eq!(loss(Some("Unknown"), None).to_string(), "lost-write (Unknown)");
     }
 
     #[test]
