@@ -9,7 +9,18 @@ GLOSSARY = "docs/glossary.md"
 # Nearly every paragraph has one of these.
 COMMON_TERMS = {"Broker", "Fault", "Leader", "Message", "Node", "Partition", "Program", "Topic"}
 # These have other meanings too, as in "a database's transaction" and "a lab sheet".
-AMBIGUOUS_TERMS = {"Chapter", "Committed", "Exercise", "Finding", "Guarantee", "History", "Lab", "Plan", "Shrinking", "Transaction"}
+AMBIGUOUS_TERMS = {
+    "Chapter",
+    "Committed",
+    "Exercise",
+    "Finding",
+    "Guarantee",
+    "History",
+    "Lab",
+    "Plan",
+    "Shrinking",
+    "Transaction",
+}
 
 NOT_PROSE = r"""
     (?s:^```.*?^```$) | `[^`\n]+`   # code
