@@ -71,8 +71,16 @@ const COMMANDS: &[(&str, &[&str])] = &[
 /// Their argument is a file to write, the name of a shell, or as in Kafka's tool.
 const OTHER_COMMANDS: [&str; 3] = ["new", "completions", "kafka-dump-log"];
 
+/// Other platforms refuse Apache Kafka before they look for it.
+const RUNS_KAFKA: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+
 /// The errors of commands that have loaded their file, and need more than these small ones and this machine have.
-const LATER_ERRORS: [&str; 4] = ["command is missing", "nothing to shrink", "it is no lesson", "no-kafka"];
+const LATER_ERRORS: [&str; 4] = [
+    "command is missing",
+    "nothing to shrink",
+    "it is no lesson",
+    if RUNS_KAFKA { "no-kafka" } else { "only on Linux" },
+];
 
 fn project() -> Project {
     let mut scenario = expects_leader(1);

@@ -65,6 +65,9 @@ fn a_mutant_is_caught() {
         .assert(3, &["VIOLATION", "10 lost"]);
 }
 
+/// Other platforms refuse Apache Kafka before they look for it.
+const RUNS_KAFKA: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+
 /// Each line with its exit code and a part of its output. Later lines read the files of earlier ones.
 const COMMANDS: &[(&str, i32, &str)] = &[
     ("new starter.json", 0, "starter.json"),
@@ -94,9 +97,12 @@ const COMMANDS: &[(&str, i32, &str)] = &[
     ("learn lesson-01-log --html course.html", 0, "course.html"),
     ("shell sheet.md --seed 1", 0, "Created topic orders."),
     ("grade exercise-1 session.json", 1, "not solved yet"),
+    #[cfg(unix)]
     ("test --from orders --to invoices --print 1 -- true", 0, "\"invoices\""),
+    #[cfg(windows)]
+    ("test --from orders --to invoices --print 1 -- true", 2, "WSL"),
     // A comparison needs Java, so only its arguments are checked here.
-    ("compare failover.json --kafka-home .", 2, "libs"),
+    ("compare failover.json --kafka-home .", 2, if RUNS_KAFKA { "libs" } else { "only on Linux" }),
 ];
 
 /// These keep running, and have the tests below.
