@@ -31,6 +31,7 @@ fn entry_of(item: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn the_printed_entries_pass_a_strict_audit_and_accept_nothing_else() {
     let dir = cluster(json!({ "text": "runs as KRaft", "name": "zookeeper" }));
     let of_gate = json!({ "finding": "program-crash", "reason": "x" });
@@ -56,6 +57,7 @@ fn the_printed_entries_pass_a_strict_audit_and_accept_nothing_else() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_guess_holds_back_only_what_rests_on_it_until_it_is_accepted() {
     let guess = |fact: &str| json!({ "text": "a patch", "name": "unrendered", "unread": true, "facts": [fact], "render": "kubectl kustomize prod" });
     let (code, report) = audit(cluster(guess("topic:a")).path(), json!([]), "");

@@ -118,6 +118,7 @@ fn paths_that_the_documents_name_exist() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn names_that_the_documents_use_exist() {
     let sources = sources();
     let words: BTreeSet<&str> = regex(r"\w+").find_iter(&sources).map(|m| m.as_str()).collect();

@@ -27,6 +27,7 @@ fn chapter(leader: u32) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_saved_challenge_is_marked_by_its_violation_and_its_rules() {
     let project = Project::with(&[]);
     let grade = |text: &str| {
@@ -47,6 +48,7 @@ fn a_saved_challenge_is_marked_by_its_violation_and_its_rules() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn earlier_homework_is_marked_by_its_run_whatever_it_claims() {
     let project = Project::with(&[]);
     project.write(

@@ -77,6 +77,7 @@ fn a_broken_invariant_is_proved_and_reported_at_its_line() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn requiring_one_broken_invariant_does_not_excuse_another() {
     let project = project(&[copies(2), copies(3)]);
     let run = |has: &str| {

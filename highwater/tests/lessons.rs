@@ -217,6 +217,7 @@ fn a_tab_starts_from_its_own_set_up_and_a_changed_copy_has_no_tabs() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_author_learns_what_a_class_would_stumble_over() {
     let folder = folder("lessons-warnings");
     let steps = |step: Value| json!({ "steps": [step, { "wait": "1s" }, { "show": "Look" }] });

@@ -32,6 +32,7 @@ fn rewrite(project: &Project, mut changes: Value) {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn another_build_says_whether_the_failure_is_the_same() {
     let project = recorded(loses_ten_messages(), "-q --fail-on-loss");
     assert!(
@@ -157,6 +158,7 @@ fn the_sweep_of_a_saved_failure_compares_and_stops_at_any_failure() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn shrink_says_if_the_recorded_failure_is_not_reproduced() {
     let project = recorded(expects_leader(2), "-q");
     let shrink = || project.highwater("shrink r --jobs 1 --budget 1s");
@@ -177,6 +179,7 @@ fn an_option_that_changes_nothing_keeps_the_comparison() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_audit_takes_the_recorded_seed_and_hides_passwords() {
     let project = recorded(loses_ten_messages(), "-q");
     rewrite(&project, json!({ "seed": 42 }));

@@ -87,6 +87,7 @@ impl Folder {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_command_has_each_group_or_says_why_not() {
     let folder = Folder::new();
     let mut cli = highwater::cli::command();
@@ -152,6 +153,7 @@ fn the_matrix_of_a_sweep_takes_a_setting() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn fail_fast_stops_at_a_failure_and_excuses_no_missing_runs() {
     let folder = Folder::new();
     assert_eq!(folder.json("sweep a.json --variant single --fail-fast --jobs 1", 1)["done"], 1);
@@ -210,6 +212,7 @@ fn shell_starts_the_changed_cluster() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn explore_has_a_failure_in_each_report() {
     let folder = Folder::new();
     let explore =

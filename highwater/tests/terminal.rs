@@ -23,6 +23,7 @@ fn unwrapped(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_lab_shows_the_expectations_that_held_only_when_verbose() {
     let story = printed("run stop-broker-1 --seed 7");
     assert!(!story.contains("as expected") && story.contains("| No session had to expire"), "{story}");

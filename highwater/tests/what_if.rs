@@ -41,6 +41,7 @@ fn an_expectation_that_the_original_fails_is_kept() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn only_what_the_original_has_checked_and_met_is_set_aside() {
     let wait = json!({ "wait": "1s" });
     let unmet = expects_leader(2)["steps"][0].clone();

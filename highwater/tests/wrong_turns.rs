@@ -112,6 +112,7 @@ const GUESSES: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn no_guess_is_sent_the_wrong_way() {
     let project = Project::with(&[("my.json", expects_leader(2))]);
     project.write("report.json", &project.highwater("run my.json --seed 1 --json --record run.rec").stdout);

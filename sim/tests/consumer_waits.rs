@@ -33,6 +33,7 @@ fn an_outage_has_ended_if_its_messages_are_read_after_the_last_step() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn an_older_backlog_does_not_hide_the_cause_of_a_stall() {
     let config = json!({ "auto.offset.reset": "earliest", "max.poll.records": 1 });
     let report = run(json!({

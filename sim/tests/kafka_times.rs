@@ -37,6 +37,7 @@ fn the_response_of_a_stale_leader_starts_another_sleep() {
 /// The failover makes commits time out, and a consumer then closes its connection to the coordinator. If that caused a
 /// metadata request, the request would be lost at the silent leader, and the consumer would connect there again.
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn consumers_find_the_new_leader_when_their_fetch_times_out() {
     let mut clients = json!({ "shop": { "producer": { "topic": "orders", "rate": "10/s" } } });
     for number in 0..12 {

@@ -264,6 +264,7 @@ fn a_bug_of_kafka_excuses_a_stall_with_a_warning_but_no_missed_deadline() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn exempt_damage_is_not_the_cause_of_a_failure() {
     let mut document = stranded(&[json!({ "start": "slow" })]);
     document["clients"]["slow"] = json!({ "consumer": {

@@ -65,6 +65,7 @@ fn the_messages_behind_a_blocked_send_wait_too() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn neither_an_expiry_nor_another_partition_splits_an_outage() {
     for size in BATCH_SIZES {
         let config =

@@ -37,6 +37,7 @@ fn isr(members: &[i32]) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn rules_without_hits_do_not_change_the_digest() {
     let run_with = |step: Value| {
         let steps = json!([{ "wait": "1s" }, step, { "kill": 1 }, { "start": 1 }, { "wait": "12s" }]);
@@ -57,6 +58,7 @@ fn rules_without_hits_do_not_change_the_digest() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn fetches_are_told_apart_by_their_topic() {
     for (key, value, expected) in [
         ("from", "broker-3", "Fetch to broker-1"),
@@ -118,6 +120,7 @@ fn controller_is_killed_at_the_registration_of_an_alias() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn chaos_hits_requests_between_nodes_if_it_lists_them() {
     for kind in ["node_request_drop", "node_request_delay"] {
         let report =

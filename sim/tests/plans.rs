@@ -54,6 +54,7 @@ fn file_without_faults(document: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn plans_replace_the_chaos_or_else_all_steps_from_the_first_fault() {
     let wait = |time: &str| json!({ "wait": time });
     for (middle, expected) in [
@@ -80,6 +81,7 @@ fn only_expectations_against_damage_outlive_their_steps() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn followers_are_one_target_until_something_tells_them_apart() {
     let targets = |change: &dyn Fn(&mut Value)| {
         let mut document = orders();
@@ -126,6 +128,7 @@ fn traffic_must_outlast_the_faults() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn fault_outlasts_the_grace_of_an_invariant() {
     let mut document = orders();
     document["invariants"] =

@@ -510,6 +510,7 @@ fn wipes_that_replace_each_other_are_named_beside_the_power_loss() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_name_that_a_restarted_follower_cannot_resolve_is_named_beside_the_restart() {
     let report = investigated(json!({ "steps": [
         { "wait": "1s" }, { "names": { "fault": "unknown", "of": ["broker-1"], "at": ["broker-2"] } },

@@ -25,6 +25,7 @@ fn without_a_name(rest: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_follower_that_cannot_resolve_its_leader_explains_whatever_waits_for_it() {
     let expected = (vec!["out_of_sync", "unresolved", "step"], Some(1));
     let after_restart =
@@ -48,6 +49,7 @@ fn a_follower_that_cannot_resolve_its_leader_explains_whatever_waits_for_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_missing_replica_does_not_explain_an_expectation_that_it_would_not_meet() {
     for field in [json!({ "isr_size": 3 }), json!({ "isr": [2] }), json!({ "leader_epoch": 99 })] {
         let mut expect = field.clone();

@@ -103,6 +103,7 @@ fn invariants_hold_from_the_end_of_the_setup() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_command_needs_the_control_of_what_it_does() {
     let alter = |setting: &str| tool(&format!("kafka-configs --alter --topic orders --add-config {setting}"));
     let elect =
@@ -143,6 +144,7 @@ fn each_node_counts_as_a_fault_and_repairs_are_free() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_result_does_not_depend_on_earlier_marks() {
     let check = json!({ "goals": [{ "label": "a", "expect": in_sync(2), "for": "2s" }, { "label": "b", "violation": "lost-write" }] });
     let mut used = marker(check.clone());

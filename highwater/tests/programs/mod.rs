@@ -176,6 +176,7 @@ fn a_program_that_does_not_work_never_passes() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_program_may_exit_for_as_long_as_an_intercept_lasts() {
     let app = json!({ "app": { "program": { "command": ["./probe", "text"], "restart": "100ms" } } });
     let steps = json!([

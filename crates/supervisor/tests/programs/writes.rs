@@ -14,6 +14,7 @@ fn files(world: &World) -> String {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
 fn a_program_stops_just_before_and_just_after_each_change_of_a_file() {
     for start in [World::start, World::start_without_listener] {
         for (file, states) in (0..).zip(STATES.windows(2)) {
