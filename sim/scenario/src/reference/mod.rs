@@ -20,9 +20,10 @@ use takes::{anchor, takes};
 const PROSE: &str = include_str!("prose.md");
 
 /// The objects that have a top-level section. Any other object follows the first table that uses it.
-const CHAPTERS: [ObjectId; 11] = [
+const CHAPTERS: [ObjectId; 12] = [
     ObjectId::Scenario,
     ObjectId::Cluster,
+    ObjectId::ClusterLink,
     ObjectId::Topic,
     ObjectId::Client,
     ObjectId::NodeReference,
@@ -194,25 +195,28 @@ impl ReferencePage {
         title.clone_into(&mut self.title);
     }
 
-    /// Adds a table. An optional key that an earlier section describes in the same words is only named.
-    fn table(&mut self, rows: Vec<KeyRow>) {
-        let mut own = Vec::new();
+    /// Adds a table. Optional keys that an earlier section describes in the same words are only named.
+    fn table(&mut self, mut rows: Vec<KeyRow>) {
         let mut shared: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for KeyRow { field, markdown } in rows {
+        for KeyRow { field, markdown } in &rows {
             let section = self.sections_of_rows.entry(markdown.clone()).or_insert_with(|| self.title.clone());
-            if field.required || *section == self.title {
-                own.push(markdown);
-            } else {
+            if !field.required && *section != self.title {
                 shared.entry(section.clone()).or_default().push(field.name);
             }
         }
 
-        if !own.is_empty() {
-            self.blocks.push(format!("| key | takes | meaning |\n| --- | --- | --- |\n{}", own.join("\n")));
+        // A link to a single row would be hardly shorter than the row.
+        shared.retain(|_, keys| keys.len() > 1);
+        rows.retain(|row| !shared.values().any(|keys| keys.contains(&row.field.name)));
+
+        if !rows.is_empty() {
+            let lines: Vec<String> = rows.into_iter().map(|row| row.markdown).collect();
+            self.blocks.push(format!("| key | takes | meaning |\n| --- | --- | --- |\n{}", lines.join("\n")));
         }
         for (section, keys) in shared {
             let keys = keys.join("`, `");
-            self.blocks.push(format!("Keys as in [{section}]({}): `{keys}`.", anchor(&section)));
+            self.blocks
+                .push(format!("It also takes these keys of [{section}]({}): `{keys}`.", anchor(&section)));
         }
     }
 }

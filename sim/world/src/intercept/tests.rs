@@ -261,13 +261,18 @@ fn topic_is_found_by_its_id_and_in_a_fetch_session() {
 
 /// Returns a request whose lists are not empty: the longest that random small bytes decode to.
 fn sample(api: ApiKey, version: i16) -> Rope {
+    const TRIES: usize = 2_000;
+    const LENGTH: usize = 160;
+    /// The tries overlap, since drawing all their bytes takes half a minute without optimisation.
+    const STRIDE: usize = 8;
+
     let flexible = api.is_flexible(version);
     let mut rng = derive(0, api.name());
-    let samples = (0..2_000).filter_map(|_| {
-        let byte =
-            |_| if flexible { [0, 1, 1, 2][rng.below(4) as usize] } else { u8::from(rng.below(6) == 0) };
-        let bytes: Vec<u8> = (0..160).map(byte).collect();
-        let mut request = AnyRequest::decode(api, version, &mut Reader::from_slice(&bytes)).ok()?;
+    let byte = |_| if flexible { [0, 1, 1, 2][rng.below(4) as usize] } else { u8::from(rng.below(6) == 0) };
+    let random: Vec<u8> = (0..TRIES * STRIDE + LENGTH).map(byte).collect();
+
+    let samples = random.windows(LENGTH).step_by(STRIDE).filter_map(|bytes| {
+        let mut request = AnyRequest::decode(api, version, &mut Reader::from_slice(bytes)).ok()?;
         if let AnyRequest::Produce(produce) = &mut request {
             produce.acks = 1;
         }
