@@ -54,7 +54,6 @@ fn act_as_child(task: &str) {
 }
 
 #[test]
-#[ignore = "slow: cargo slow-tests"]
 fn madsims_variables_choose_the_seeds() {
     if let Some(task) = std::env::var_os(CHILD_TASK) {
         return act_as_child(task.to_str().unwrap());
