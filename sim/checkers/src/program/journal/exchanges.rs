@@ -133,7 +133,7 @@ impl Journal {
                     shared.effects.reads.extend(self.runs[act.run].group_read(partition, *offset..*offset));
                 }
                 let open = self.input.on_fetch(act, broker, read_committed, &offsets);
-                let fetch = SentFetch { conn, read_committed, offsets, forgotten };
+                let fetch = SentFetch { conn, broker, read_committed, offsets, forgotten };
                 shared.effects.traffic.push(Traffic::Fetching(fetch));
                 Awaits::Fetch(open)
             }

@@ -79,6 +79,7 @@ pub struct SentMessage {
 #[derive(Clone, Debug)]
 pub struct SentFetch {
     pub conn: ConnId,
+    pub broker: i32,
     pub read_committed: bool,
     pub offsets: Vec<(TopicPartition, i64)>,
     /// Set if the request continues a fetch session, and so also asks for all earlier partitions except these.

@@ -64,6 +64,11 @@ impl<'a> Diagnosis<'a> {
         links.blocked(own, other) || links.blocked(other, own) || self.unavailable(at).is_some()
     }
 
+    /// Returns true if a broker responds to requests.
+    pub(in crate::outage) fn is_serving(&self, broker: i32) -> bool {
+        self.node_proc(broker).is_some_and(|proc| self.not_serving(proc).is_none())
+    }
+
     /// Explains a partition whose leader does not serve it.
     pub(super) fn unavailable(&self, at: &TopicPartition) -> Option<Chain> {
         let Some(state) = self.partition_state(at) else {

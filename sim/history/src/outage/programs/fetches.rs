@@ -53,9 +53,14 @@ struct GroupMember {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FetchState {
-    InFlight(ConnId),
+    InFlight {
+        conn: ConnId,
+        broker: i32,
+    },
     Idle {
         since: SimTime,
+        /// The receiver of the last Fetch.
+        broker: i32,
     },
     /// The consumer has a reason not to fetch.
     Hindered,
@@ -129,15 +134,14 @@ impl Fetches {
         session.retain(|partition| fetch.forgotten.as_ref().is_some_and(|it| !it.contains(partition)));
         session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
 
+        let in_flight = FetchState::InFlight { conn: fetch.conn, broker: fetch.broker };
         for partition in &session {
             let mut has_group = false;
             for member in self.groups.values_mut().filter(|member| member.topics.contains(&partition.topic)) {
                 member.assign(readers, now, partition);
                 has_group = true;
             }
-            if !has_group
-                && self.own_partitions.insert(partition.clone(), FetchState::InFlight(fetch.conn)).is_none()
-            {
+            if !has_group && self.own_partitions.insert(partition.clone(), in_flight).is_none() {
                 let own = readers.join(now, self.membership(None));
                 readers.assign(own, now, partition);
                 self.own = Some(own);
@@ -156,8 +160,12 @@ impl Fetches {
     }
 
     fn end_fetch(&mut self, now: SimTime, conn: ConnId) {
-        for state in self.own_partitions.values_mut().filter(|state| **state == FetchState::InFlight(conn)) {
-            *state = FetchState::Idle { since: now };
+        for state in self.own_partitions.values_mut() {
+            if let FetchState::InFlight { conn: own, broker } = *state
+                && own == conn
+            {
+                *state = FetchState::Idle { since: now, broker };
+            }
         }
     }
 
@@ -192,10 +200,13 @@ impl Fetches {
         let Some(own) = self.own else { return };
         let is_paused = diagnosis.world.state(self.proc) == ProcState::Paused;
         self.own_partitions.retain(|partition, state| {
-            if is_paused || diagnosis.is_out_of_reach(self.proc, partition) {
+            // After a controlled shutdown, the new leader is within reach, but the consumer may not know of it yet.
+            let has_lost_its_broker =
+                matches!(*state, FetchState::Idle { broker, .. } if !diagnosis.is_serving(broker));
+            if is_paused || has_lost_its_broker || diagnosis.is_out_of_reach(self.proc, partition) {
                 *state = FetchState::Hindered;
             }
-            let is_closed = matches!(*state, FetchState::Idle { since } if now.since(since) >= MAX_PAUSE);
+            let is_closed = matches!(*state, FetchState::Idle { since, .. } if now.since(since) >= MAX_PAUSE);
             if is_closed {
                 readers.revoke(own, now, partition);
             }
