@@ -84,7 +84,8 @@ impl Truth<'_> {
             }
             Unreplicated { records } => self.value(records) == self.gap(&self.state()?.isr)?,
             Behind { records } => self.value(records) == self.gap(&self.state()?.replicas)?,
-            Watermark { offset } => self.value(offset) == self.state()?.high_watermark?,
+            // The report has no offsets for a leader that has restarted, and has not registered yet.
+            Watermark { offset } => self.value(offset) == self.replica(&self.leader()?)?.high_watermark,
             BelowMinIsr { in_sync, min } => {
                 let state = self.state()?;
                 // It is 0 in the moment before a new leader has the controller's decision.
