@@ -125,3 +125,9 @@ fn a_wait_ends_when_a_new_leader_has_an_older_record_at_its_offset() {
 fn a_position_from_before_a_truncation_ends_no_wait() {
     assert_accepted(&[harsh(369)]);
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_wait_ends_when_an_empty_poll_passes_over_a_compacted_message() {
+    assert_accepted(&[harsh(1_734)]);
+}

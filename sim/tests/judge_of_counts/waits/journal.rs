@@ -7,6 +7,7 @@ use client::{ClientEvent, Process};
 use wire::{TopicPartition, Uuid};
 use world::{ProcEvent, ProcId, SimEvent, SimEventKind, SimTime, World};
 
+use super::skips::Skips;
 use crate::judge_of_counts::logs::{Fate, Logs, Stored};
 
 pub enum Fact {
@@ -15,6 +16,8 @@ pub enum Fact {
     /// The producer is blocked in `send` at the change of its process that follows.
     Blocked,
     Appended(Appended),
+    /// An idle consumer's position has passed this record, which compaction has removed.
+    PassedOver(Appended),
     Marker {
         commit: bool,
         partition: TopicPartition,
@@ -33,12 +36,25 @@ pub enum Fact {
 }
 
 /// A data record that the latest leader of its partition has appended.
+#[derive(PartialEq)]
 pub struct Appended {
     pub partition: TopicPartition,
     pub topic_id: Uuid,
     pub offset: i64,
     pub epoch: i32,
     pub transaction_of: Option<i64>,
+}
+
+impl Appended {
+    fn of(record: &Stored) -> Appended {
+        Appended {
+            partition: record.partition.clone(),
+            topic_id: record.topic_id,
+            offset: record.offset,
+            epoch: record.leader_epoch,
+            transaction_of: record.transaction_of,
+        }
+    }
 }
 
 pub struct Entry {
@@ -58,6 +74,7 @@ pub struct Past<'a> {
 pub struct Journal {
     entries: Vec<Entry>,
     lost_topics: BTreeSet<Uuid>,
+    skips: Skips,
     /// The time 0 of the report.
     pub origin: SimTime,
     /// The number of entries and the time at the end of the last step, unless a step has failed.
@@ -68,6 +85,15 @@ pub struct Journal {
 impl Journal {
     /// Records an event that `logs` has already seen.
     pub fn on_event(&mut self, world: &World, logs: &Logs, proc: ProcId, event: &SimEvent) {
+        // The event's own process may have polled records whose event is still to come.
+        for other in world.procs().filter(|other| *other != proc) {
+            for record in self.skips.take(world, logs, other) {
+                let fact = Fact::PassedOver(Appended::of(record));
+                self.entries.push(Entry { at: event.at, process: world.name(other).to_string(), fact });
+            }
+        }
+        self.skips.on_event(proc, event);
+
         let facts = match &event.kind {
             // A position beyond the log skips nothing, because the leader refuses it.
             SimEventKind::Client(ClientEvent::PositionReset { partition, to, .. })
@@ -155,13 +181,7 @@ fn facts_of_node(logs: &Logs, lost_topics: &BTreeSet<Uuid>, event: &Event) -> Ve
                 })
                 .filter(|it| !logs.has_later_leader(it) && !logs.is_topic_deleted(it))
                 .filter(|it| !lost_topics.contains(&it.topic_id))
-                .map(|it| Appended {
-                    partition: partition.clone(),
-                    topic_id: it.topic_id,
-                    offset: it.offset,
-                    epoch: *epoch,
-                    transaction_of: it.transaction_of,
-                })
+                .map(Appended::of)
                 .map(Fact::Appended)
                 .collect()
         }

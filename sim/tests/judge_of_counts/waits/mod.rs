@@ -8,6 +8,7 @@ mod journal;
 mod outage;
 mod reads;
 mod sends;
+mod skips;
 
 use std::collections::BTreeSet;
 

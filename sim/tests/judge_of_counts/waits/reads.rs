@@ -22,6 +22,9 @@ const BEHIND: Nanos = Nanos::from_secs(5);
 /// The time in which the rebalances of a new group are no outage.
 const FIRST_REBALANCES: Nanos = Nanos::from_secs(12);
 
+/// The time that Highwater may take to notice a skip without an event. See "Limits" in docs/outages.md.
+const UNNOTICED_SKIP: Nanos = Nanos::from_millis(250);
+
 #[derive(Clone, Copy)]
 struct Wait<'a> {
     message: &'a Appended,
@@ -40,7 +43,7 @@ impl<'a> Reader<'a> {
     /// Follows all instances of the consumer with this name and declaration.
     pub fn of(name: &str, consumer: &'a Value, past: Past<'a>) -> Reader<'a> {
         let is_relevant = |entry: &&Entry| match entry.fact {
-            Fact::Client(_) | Fact::Process(_) | Fact::Blocked => {
+            Fact::Client(_) | Fact::Process(_) | Fact::Blocked | Fact::PassedOver(_) => {
                 entry.process.split('.').next() == Some(name)
             }
             _ => true,
@@ -81,7 +84,8 @@ impl<'a> Reader<'a> {
             let poll = self.poll(wait.ended);
             let processed =
                 poll.filter(|_| !is_stalled).map(|poll| processed_at(poll).min(self.time(life.end)));
-            let is_counted = poll.is_none_or(|poll| poll.records.iter().any(|it| it.offset == *offset));
+            let is_counted = self.passed_over(wait.ended).is_none()
+                && poll.is_none_or(|poll| poll.records.iter().any(|it| it.offset == *offset));
             let outage = Outage {
                 from,
                 to: processed.unwrap_or(until),
@@ -167,6 +171,7 @@ impl<'a> Reader<'a> {
         let aborted = self.abort_of(appended, message);
         let is_end = |moment: &usize| Some(*moment) == aborted || self.ends_wait(*moment, message);
         let ended = (appended..life.end).find(is_end).unwrap_or(life.end);
+        let ended = self.skip_of(message, appended..ended).unwrap_or(ended);
         let is_unassigned = ended < settled && self.owner(partition, ended).is_none();
         if ended < life.start || is_unassigned {
             return None;
@@ -180,6 +185,13 @@ impl<'a> Reader<'a> {
             Ordering::Greater => false,
         };
         Some(Wait { message, began: (began..=ended).rfind(restarts).unwrap_or(began), ended })
+    }
+
+    /// Returns the moment at which the reader passes over a compacted message, unless its wait is about to end anyway.
+    fn skip_of(&self, message: &Appended, mut wait: Range<usize>) -> Option<usize> {
+        let until = self.time(wait.end);
+        let skipped = wait.find(|moment| self.passed_over(*moment) == Some(message))?;
+        (until - self.time(skipped) > UNNOTICED_SKIP).then_some(skipped)
     }
 
     /// Returns the moment at which a message is aborted, if that hides it from the reader.
@@ -298,6 +310,11 @@ impl<'a> Reader<'a> {
         Some(event)
     }
 
+    fn passed_over(&self, moment: usize) -> Option<&Appended> {
+        let Fact::PassedOver(message) = &self.entries.get(moment)?.fact else { return None };
+        Some(message)
+    }
+
     fn poll(&self, moment: usize) -> Option<&Polled> {
         let ClientEvent::Polled(poll) = self.event(moment)? else { return None };
         Some(poll)
@@ -305,6 +322,6 @@ impl<'a> Reader<'a> {
 }
 
 /// Returns the time at which all records of a poll are processed.
-fn processed_at(poll: &Polled) -> SimTime {
+pub fn processed_at(poll: &Polled) -> SimTime {
     SimTime(poll.processing_from.0 + poll.per_record.0 * poll.records.len() as u64)
 }
