@@ -100,8 +100,8 @@ enum Command {
     Sweep(sweep::SweepArgs),
     /// Find what your cluster loses, and how long it is down, when one part fails
     ///
-    /// Exits with 0 without findings, with 1 with findings, and with 7 if --budget ended it early or --strict
-    /// rejects a conditional pass.
+    /// Exits with 0 without findings, with 1 with findings, and with 7 if --budget ended it early, a result is
+    /// undecided, or --strict rejects a conditional pass.
     Audit(audit::AuditArgs),
     /// Run a scenario on Highwater and on versions of Apache Kafka, and show what differs
     ///

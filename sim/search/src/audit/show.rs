@@ -71,6 +71,12 @@ fn effect(subject: &Subject, impact: &Impact) -> String {
     }
 }
 
+/// Explains the effect. If a probe's own coordinator has survived, its short outage does not say why another is gone.
+fn why(impact: &Impact) -> Option<String> {
+    let is_unrelated = impact.unavailable.is_some() && !impact.is_down_too_long();
+    cause(impact).filter(|_| !is_unrelated).map(|cause| format!("Why: {cause}."))
+}
+
 pub(super) fn cause(impact: &Impact) -> Option<String> {
     (!impact.causes.is_empty()).then(|| reports::outage::because(&impact.causes))
 }
@@ -140,7 +146,7 @@ impl Summary<'_> {
         );
         lines.extend(impact.failure.iter().chain(&impact.unavailable).take(1).cloned());
         if impact.lost == 0 && impact.failure.is_none() && !self.diagnosis.has_foreign_causes(finding) {
-            lines.extend(cause(impact).map(|cause| format!("Why: {cause}.")));
+            lines.extend(why(impact));
             lines.extend(impact.error.iter().map(|error| format!("The producer's last error is {error}.")));
         }
         let broken = finding.runs[1..]
@@ -275,4 +281,25 @@ pub(super) fn wrapped(indent: &str, text: &str) -> String {
         .word_separator(textwrap::WordSeparator::AsciiSpace)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
     textwrap::fill(&sanitize_line(text), options) + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::Cause;
+
+    use super::*;
+
+    #[test]
+    fn an_outage_within_its_limit_does_not_explain_a_lost_coordinator() {
+        let down_for = |down_seconds| Impact {
+            down_seconds,
+            allowed_seconds: 30.0,
+            unavailable: Some("A partition with its state takes no writes.".to_owned()),
+            causes: vec![Cause { text: "broker-1 is down".to_owned(), ..Cause::default() }],
+            ..Impact::default()
+        };
+
+        assert_eq!(why(&down_for(9.0)), None);
+        assert_eq!(why(&down_for(60.0)).as_deref(), Some("Why: broker-1 is down."));
+    }
 }
