@@ -1,7 +1,7 @@
 //! Estimates the processor time and the peak memory of one run, without running it.
 //!
 //! The estimate is a sum of counts, such as replicas and batches, each with its price. The prices were fitted to runs of
-//! an optimised build that vary one count each, on the machine of docs/performance.md. The cost of a user's programs
+//! an optimised build that vary one count each, on a virtual machine with an AMD EPYC. The cost of a user's programs
 //! is unknown, and is left out.
 
 use std::iter::Sum;

@@ -25,7 +25,7 @@ fn eight_cores(memory: &str) -> Machine {
     Machine { cores: 8, capacities: vec![Capacity::given(memory).unwrap()] }
 }
 
-/// The figures are those of docs/performance.md.
+/// The figures were measured with the binary of tools/package/static, to which the prices are fitted.
 #[test]
 fn estimates_are_near_the_measurements() {
     for (name, variant, seconds, mib) in [
