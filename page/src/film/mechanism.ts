@@ -1,5 +1,5 @@
 /**
- * What the films of lessons and of sessions tell about the inside of a small cluster.
+ * The internal state of a small cluster, as the films of lessons and sessions record it.
  * `docs/schemas/film.schema.json` describes it.
  */
 
