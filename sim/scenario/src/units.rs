@@ -34,6 +34,12 @@ pub fn duration(text: &str) -> Option<Duration> {
     wire::duration::parse(text).filter(|_| is_plain).map(|nanos| Duration(nanos.0))
 }
 
+/// Returns true if [`duration`] refuses a text only for the size of its number.
+pub(crate) fn is_too_long(text: &str) -> bool {
+    let has_unit = number_and_unit(text).is_some_and(|(_, unit)| duration(&format!("0{unit}")).is_some());
+    has_unit && duration(text).is_none()
+}
+
 /// Parses a duration, or a range `LOW..HIGH` with `LOW <= HIGH`.
 pub fn duration_range(text: &str) -> Option<DurationRange> {
     let (low, high) = match text.split_once("..") {

@@ -109,6 +109,16 @@ mod tests {
     use crate::syntax::tree::parse;
 
     #[test]
+    fn too_long_a_duration_gets_the_maximum_as_help() {
+        let read = |text: &str| duration_range(&parse(&format!("{text:?}")).unwrap());
+        let has_maximum = |text: &str| format!("{:?}", read(text).unwrap_err()).contains("104d");
+
+        assert!(read("104d").is_ok());
+        assert!(["105d", "3000h", "1s..200d"].into_iter().all(has_maximum));
+        assert!(!["200", "200days", "5s..1s"].into_iter().any(has_maximum));
+    }
+
+    #[test]
     fn mismatched_value_is_reported_with_its_span() {
         let tree = parse(r#"{ "count": 300, "span": "10 s", "size": -1, "name": 7 }"#).unwrap();
         assert_eq!(integer::<u32>(tree.required("count").unwrap()), Ok(300));

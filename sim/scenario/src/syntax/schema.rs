@@ -252,6 +252,11 @@ impl Schema {
             Schema::Map(Schema::Object(object)) => {
                 error.help(format!("write {{ \"NAME\": {{ … }} }}, with {} under each name", object.name))
             }
+            Schema::Duration | Schema::DurationRange
+                if tree.text().is_some_and(|text| text.split("..").any(units::is_too_long)) =>
+            {
+                error.help("use at most \"104d\"")
+            }
             _ => error,
         }
     }
