@@ -2,12 +2,20 @@
 
 use std::fmt::Write;
 
+use reports::plain::counted;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::Cell;
 use super::estimate::Estimate;
 use crate::sweep::seeds::SeedSet;
+
+const COLUMNS: usize = 9;
+/// In a terminal, the headings take two lines, to keep the table narrow.
+const HEADINGS: [[&str; COLUMNS]; 2] = [
+    ["acks", "min", "rep-", "un-", "flush", "lost, % of", "no writes,", "p99,", "loss"],
+    ["", "ISR", "licas", "clean", "", "acknowledged", "% of time", "seconds", "seed"],
+];
 
 /// Formats a percentage and its interval with two significant digits: `0.52 (0.31-0.87)`.
 fn percent(estimate: Option<Estimate>) -> String {
@@ -54,7 +62,7 @@ fn yes_no(value: bool) -> &'static str {
 }
 
 /// Returns the table row of a cell. The last column is a seed that lost messages.
-fn columns(cell: &Cell) -> [String; 9] {
+fn columns(cell: &Cell) -> [String; COLUMNS] {
     let s = cell.settings;
     [
         s.acks.to_string(),
@@ -69,19 +77,37 @@ fn columns(cell: &Cell) -> [String; 9] {
     ]
 }
 
-/// Renders a table that fits 80 columns. `replay` returns the command that reproduces a seed of a cell.
-pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String {
-    let mut text = String::from(
-        "acks  min  rep-   un-    flush  lost, % of        no writes,        p99,          loss\n\
-         \x20     ISR  licas  clean         acknowledged      % of time         seconds       seed\n",
-    );
-    for cell in cells {
-        let [acks, min, replicas, unclean, flush, lost, unwritable, p99, seed] = columns(cell);
-        let _ = writeln!(
-            text,
-            "{acks:<4}  {min:<3}  {replicas:<5}  {unclean:<5}  {flush:<5}  {lost:<16}  {unwritable:<16}  {p99:<12}  {seed}"
-        );
+/// Lays out the headings and the rows, with each column as wide as its longest entry.
+fn aligned(cells: &[Cell]) -> String {
+    let headings = HEADINGS.map(|line| line.map(str::to_owned));
+    let rows: Vec<[String; COLUMNS]> = headings.into_iter().chain(cells.iter().map(columns)).collect();
+    let widths: [usize; COLUMNS] =
+        std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
+
+    let mut text = String::new();
+    for row in &rows {
+        let padded: Vec<String> =
+            row.iter().zip(widths).map(|(entry, width)| format!("{entry:width$}")).collect();
+        let _ = writeln!(text, "{}", padded.join("  ").trim_end());
     }
+    text
+}
+
+/// Returns a paragraph for each row whose figures leave out runs.
+fn unfinished(cells: &[Cell]) -> String {
+    let mut text = String::new();
+    for (row, cell) in (1..).zip(cells) {
+        let Some((runs, seed)) = cell.unfinished else { continue };
+        let runs = counted(runs, "run");
+        let _ =
+            writeln!(text, "\nRow {row} leaves out {runs} that did not finish. The first has seed {seed}.");
+    }
+    text
+}
+
+/// Renders the table for a terminal. `replay` returns the command that reproduces a seed of a cell.
+pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String {
+    let mut text = aligned(cells);
     let _ = writeln!(text, "\n{}. In parentheses: the 95% confidence interval.", runs(cells));
     let worst = cells.iter().enumerate().filter_map(|(index, cell)| Some((index, cell.example()?)));
     if let Some((index, run)) = worst.max_by_key(|(_, run)| run.lost) {
@@ -92,15 +118,7 @@ pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String
             replay(index, run.seed)
         );
     }
-    for cell in cells.iter().filter(|cell| cell.unfinished.is_some()) {
-        let (runs, seed) = cell.unfinished.expect("the loop only visits cells with unfinished runs");
-        let _ = writeln!(
-            text,
-            "\n{runs} runs did not finish and are excluded from the figures; the first is seed {seed}: {:?}",
-            cell.settings
-        );
-    }
-    text
+    text + &unfinished(cells)
 }
 
 /// Renders the table in Markdown.
@@ -113,7 +131,7 @@ pub fn markdown(cells: &[Cell]) -> String {
         let _ = writeln!(text, "| {} |", columns(cell).join(" | "));
     }
     let _ = writeln!(text, "\n{}.", runs(cells));
-    text
+    text + &unfinished(cells)
 }
 
 /// The format of `matrix --json`. The names and the order of its fields are a public interface.
@@ -177,4 +195,49 @@ pub fn json(scenario: &str, seeds: &SeedSet, cells: &[Cell], replay: impl Fn(usi
         confidence: 0.95,
         cells: all.collect(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::matrix::cells::{Acks, Settings};
+    use crate::matrix::measure::Measurement;
+
+    const SEED: u64 = 777;
+
+    fn cell(p99_ms: f64) -> Cell {
+        let run = Measurement {
+            seed: SEED,
+            acked: 100,
+            lost: 1,
+            seconds: 60.0,
+            unwritable_seconds: 0.0,
+            p99_ms: Some(p99_ms),
+        };
+        let settings = Settings { acks: Acks::All, min_isr: 2, replicas: 3, unclean: false, flush: false };
+        Cell { runs: vec![run; 20], ..Cell::new(settings) }
+    }
+
+    #[test]
+    fn a_wide_figure_moves_the_next_column_of_every_row() {
+        let table = aligned(&[cell(12.0), cell(12_000.0)]);
+        let lines: Vec<&str> = table.lines().collect();
+
+        let heading = lines[1].find("seed").unwrap();
+        assert!(lines[2].contains("0.012 (0.012-0.012)"), "{table}");
+        assert!(lines[2..].iter().all(|line| line[heading..] == SEED.to_string()), "{table}");
+    }
+
+    #[test]
+    fn both_tables_name_the_runs_that_they_leave_out() {
+        let mut cells = [cell(1.0), cell(1.0)];
+        cells[1].add(4, None);
+
+        for text in [terminal(&cells, |_, _| String::new()), markdown(&cells)] {
+            assert!(
+                text.ends_with("Row 2 leaves out 1 run that did not finish. The first has seed 4.\n"),
+                "{text}"
+            );
+        }
+    }
 }
