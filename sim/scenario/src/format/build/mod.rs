@@ -88,7 +88,7 @@ pub(crate) fn scenario(
         finally,
         what_if: root.field("what_if").filter(|it| it.boolean() == Some(true)).map(|_| crate::SetAside::ALL),
         source: Default::default(),
-        sometimes: sometimes(root.field("sometimes"))?,
+        sometimes: root.optional("sometimes", sometimes)?.unwrap_or_default(),
         limit,
         recovery_limit: given_limit.unwrap_or(Scenario::DEFAULT_RECOVERY_LIMIT),
         cpu_limit: root.optional("cpu_limit", read::duration)?,
@@ -116,9 +116,9 @@ fn differences(root: &Tree) -> Result<Vec<Caveat>, Diagnostic> {
 }
 
 /// Parses `sometimes`, a list of domain event names.
-fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Diagnostic> {
+fn sometimes(tree: &Tree) -> Result<Vec<String>, Diagnostic> {
     let known = crate::event_names();
-    for name in tree.map_or(&[][..], Tree::one_or_many) {
+    for name in tree.one_or_many() {
         let text = read::text(name)?;
         if !known.contains(&text) {
             let diagnostic = name.error(format!("there is no domain event \"{text}\""));
@@ -131,5 +131,5 @@ fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Diagnostic> {
             return Err(diagnostic.help(help));
         }
     }
-    Ok(strings(tree))
+    Ok(strings(Some(tree)))
 }
