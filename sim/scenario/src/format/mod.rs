@@ -355,7 +355,8 @@ pub(crate) const TOPIC: Schema = Schema::Object(&Object {
     ],
 });
 
-const VARIANT: Schema = Schema::Object(&Object {
+// Rust 1.88 does not compile this as a `const`, because it borrows the static `STEP`.
+static VARIANT: Schema = Schema::Object(&Object {
     id: ObjectId::Variant,
     name: "a variant",
     doc: "A variant is the same scenario with something changed.",
