@@ -144,7 +144,7 @@ check windows 80 "clippy x86_64-pc-windows-gnu mingw" "
 job nightly platforms
 minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
 check minimum-rust 30 "rust-$minimum" \
-  "RUSTFLAGS='-D warnings' cargo +$minimum check --quiet --locked --workspace --target-dir target/minimum"
+  "RUSTFLAGS='-D warnings' cargo +$minimum check --quiet --locked --workspace --all-targets --target-dir target/minimum"
 check other-platforms 45 python ".ci/platforms"
 check wine 150 "checked python node" ".ci/emulated windows $checked"
 check arm64 60 "checked python" ".ci/emulated arm64 $checked"
