@@ -113,8 +113,8 @@ pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String
     if let Some((index, run)) = worst.max_by_key(|(_, run)| run.lost) {
         let _ = write!(
             text,
-            "\nLargest loss among the listed seeds: {} messages. Reproduce it with:\n\n  {}\n",
-            run.lost,
+            "\nLargest loss among the listed seeds: {}. Reproduce it with:\n\n  {}\n",
+            counted(run.lost, "message"),
             replay(index, run.seed)
         );
     }
