@@ -46,7 +46,7 @@ impl PartitionIndex {
             registration.map_or(&[], field)
         }
         move_between(&mut self.in_isr, id, all(before, |p| &p.isr), all(after, |p| &p.isr));
-        move_between(&mut self.in_elr, id, all(before, |p| &p.elr), all(after, |p| &p.elr));
+        move_between(&mut self.in_elr, id, all(before, |p| p.elr()), all(after, |p| p.elr()));
         let leader = |p: &PartitionRegistration| [p.leader];
         let (old, new) = (before.map(leader), after.map(leader));
         let leaders = (old.as_ref().map_or(&[][..], |l| l), new.as_ref().map_or(&[][..], |l| l));

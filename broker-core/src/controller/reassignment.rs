@@ -82,7 +82,7 @@ impl State {
             None => self.cancel_reassignment(config, topic, partition_id, partition)?,
             Some(target) => {
                 self.validate_assignment(target, None)?;
-                let present = partition.replicas.len() - partition.removing_replicas.len();
+                let present = partition.replicas.len() - partition.removing_replicas().len();
                 if !allow_replication_factor_change && target.len() != present {
                     let message =
                         format!("The replication factor is changed from {present} to {}", target.len());
@@ -150,7 +150,7 @@ impl State {
         }
         let unclean_allowed = self.unclean_election_enabled(config, &topic.name);
         let kept = |replicas: &Replicas| -> Replicas {
-            replicas.iter().copied().filter(|r| !partition.adding_replicas.contains(r)).collect()
+            replicas.iter().copied().filter(|r| !partition.adding_replicas().contains(r)).collect()
         };
         let (replicas, mut isr) = (kept(&partition.replicas), kept(&partition.isr));
         let invalid = |message| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message));
@@ -205,8 +205,8 @@ impl State {
                 Some(OngoingPartitionReassignment {
                     partition_index: partition_id,
                     replicas: p.replicas.to_vec(),
-                    adding_replicas: p.adding_replicas.to_vec(),
-                    removing_replicas: p.removing_replicas.to_vec(),
+                    adding_replicas: p.adding_replicas().to_vec(),
+                    removing_replicas: p.removing_replicas().to_vec(),
                 })
             };
             let partitions: Vec<_> = partition_ids.into_iter().filter_map(describe_partition).collect();

@@ -211,7 +211,7 @@ impl State {
     fn partitions_with_elr(&self, topic_name: &str) -> Vec<TopicIdPartition> {
         let topics = self.image.topics.iter().filter(|t| topic_name.is_empty() || &*t.name == topic_name);
         let all = topics.flat_map(|t| t.partitions.iter().map(|(&partition, p)| (t.id, partition, p)));
-        let with_elr = all.filter(|(_, _, p)| !p.elr.is_empty() || !p.last_known_elr.is_empty());
+        let with_elr = all.filter(|(_, _, p)| !p.elr().is_empty() || !p.last_known_elr().is_empty());
         with_elr.map(|(topic_id, partition, _)| TopicIdPartition { topic_id, partition }).collect()
     }
 
@@ -316,7 +316,7 @@ impl State {
                     p.directories.len(),
                     "{name:?}: each replica must have one directory"
                 );
-                assert!(!p.isr.iter().any(|r| p.elr.contains(r)), "{name:?}: ISR and ELR overlap");
+                assert!(!p.isr.iter().any(|r| p.elr().contains(r)), "{name:?}: ISR and ELR overlap");
                 assert!(
                     p.leader == NO_LEADER || p.isr.contains(&p.leader),
                     "{name:?}: the leader must be in the ISR"

@@ -135,7 +135,7 @@ pub fn partition_changed(
     let became_unclean = after.leader_recovery_state == LeaderRecoveryState::Recovering
         && after.leader != NO_LEADER
         && before.is_some_and(|b| {
-            b.leader != after.leader && !b.isr.contains(&after.leader) && !b.elr.contains(&after.leader)
+            b.leader != after.leader && !b.isr.contains(&after.leader) && !b.elr().contains(&after.leader)
         });
     Event::PartitionChanged {
         partition,

@@ -40,5 +40,5 @@ pub use partition::{
 pub use partition_set::PartitionSet;
 pub use records::record_version;
 pub use security::{ClientQuotasImage, QuotaEntity, SecurityImage};
-pub use sparse_replicas::SparseReplicas;
+pub use sparse_replicas::{SparseLists, SparseReplicas};
 pub use topics::{TopicImage, TopicsImage};

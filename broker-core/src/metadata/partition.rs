@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use wire::Uuid;
 use wire::records::{PartitionChangeRecord, PartitionRecord};
 
-use super::SparseReplicas;
+use super::{SparseLists, SparseReplicas};
 use crate::event::PartitionState;
 
 /// Leader id of a leaderless partition.
@@ -102,14 +102,8 @@ pub struct PartitionRegistration {
     /// The log directory of each replica.
     pub directories: Directories,
     pub isr: Replicas,
-    /// Replicas that a reassignment is removing.
-    pub removing_replicas: SparseReplicas,
-    /// Replicas that a reassignment is adding.
-    pub adding_replicas: SparseReplicas,
-    /// Eligible leader replicas: they have everything below the high watermark (KIP-966).
-    pub elr: SparseReplicas,
-    /// Last known eligible leader replicas. In Kafka 4.x this holds only the last leader.
-    pub last_known_elr: SparseReplicas,
+    /// The lists of a reassignment, and the eligible leader replicas.
+    pub sparse: SparseReplicas,
     /// The leader, or [`NO_LEADER`].
     pub leader: i32,
     /// Whether the leader has recovered from an unclean election.
@@ -130,10 +124,7 @@ impl PartitionRegistration {
             replicas,
             directories,
             isr,
-            removing_replicas: SparseReplicas::default(),
-            adding_replicas: SparseReplicas::default(),
-            elr: SparseReplicas::default(),
-            last_known_elr: SparseReplicas::default(),
+            sparse: SparseReplicas::default(),
             leader_recovery_state: LeaderRecoveryState::Recovered,
             leader_epoch: 0,
             partition_epoch: 0,
@@ -147,10 +138,12 @@ impl PartitionRegistration {
             replicas: copied(&record.replicas),
             directories: checked_directories(&record.directories, record.replicas.len())?,
             isr: copied(&record.isr),
-            removing_replicas: record.removing_replicas[..].into(),
-            adding_replicas: record.adding_replicas[..].into(),
-            elr: record.eligible_leader_replicas.as_deref().unwrap_or_default().into(),
-            last_known_elr: record.last_known_elr.as_deref().unwrap_or_default().into(),
+            sparse: SparseReplicas::new(SparseLists {
+                removing: &record.removing_replicas,
+                adding: &record.adding_replicas,
+                elr: record.eligible_leader_replicas.as_deref().unwrap_or_default(),
+                last_known_elr: record.last_known_elr.as_deref().unwrap_or_default(),
+            }),
             leader: record.leader,
             leader_recovery_state: LeaderRecoveryState::from_value(record.leader_recovery_state)?,
             leader_epoch: record.leader_epoch,
@@ -165,15 +158,15 @@ impl PartitionRegistration {
             topic_id: id.topic_id,
             replicas: self.replicas.to_vec(),
             isr: self.isr.to_vec(),
-            removing_replicas: self.removing_replicas.to_vec(),
-            adding_replicas: self.adding_replicas.to_vec(),
+            removing_replicas: self.removing_replicas().to_vec(),
+            adding_replicas: self.adding_replicas().to_vec(),
             leader: self.leader,
             leader_recovery_state: self.leader_recovery_state.value(),
             leader_epoch: self.leader_epoch,
             partition_epoch: self.partition_epoch,
             directories: self.directories.to_vec(),
-            eligible_leader_replicas: (!self.elr.is_empty()).then(|| self.elr.to_vec()),
-            last_known_elr: (!self.last_known_elr.is_empty()).then(|| self.last_known_elr.to_vec()),
+            eligible_leader_replicas: (!self.elr().is_empty()).then(|| self.elr().to_vec()),
+            last_known_elr: (!self.last_known_elr().is_empty()).then(|| self.last_known_elr().to_vec()),
         }
     }
 
@@ -200,10 +193,12 @@ impl PartitionRegistration {
         Some(PartitionRegistration {
             directories,
             isr: changed(&change.isr, &self.isr),
-            removing_replicas: change.removing_replicas.as_deref().unwrap_or(&self.removing_replicas).into(),
-            adding_replicas: change.adding_replicas.as_deref().unwrap_or(&self.adding_replicas).into(),
-            elr: change.eligible_leader_replicas.as_deref().unwrap_or(&self.elr).into(),
-            last_known_elr: change.last_known_elr.as_deref().unwrap_or(&self.last_known_elr).into(),
+            sparse: SparseReplicas::new(SparseLists {
+                removing: change.removing_replicas.as_deref().unwrap_or(self.removing_replicas()),
+                adding: change.adding_replicas.as_deref().unwrap_or(self.adding_replicas()),
+                elr: change.eligible_leader_replicas.as_deref().unwrap_or(self.elr()),
+                last_known_elr: change.last_known_elr.as_deref().unwrap_or(self.last_known_elr()),
+            }),
             replicas,
             leader,
             leader_recovery_state,
@@ -214,13 +209,37 @@ impl PartitionRegistration {
 
     /// Clears the eligible leader replicas for a `ClearElrRecord`. Returns true if there were any.
     pub fn clear_elr(&mut self) -> bool {
-        if self.elr.is_empty() && self.last_known_elr.is_empty() {
+        if self.elr().is_empty() && self.last_known_elr().is_empty() {
             return false;
         }
-        self.elr.clear();
-        self.last_known_elr.clear();
+        self.sparse =
+            SparseReplicas::new(SparseLists { elr: &[], last_known_elr: &[], ..self.sparse.lists() });
         self.partition_epoch += 1;
         true
+    }
+
+    /// Returns the replicas that a reassignment is removing.
+    #[inline]
+    pub fn removing_replicas(&self) -> &[i32] {
+        self.sparse.lists().removing
+    }
+
+    /// Returns the replicas that a reassignment is adding.
+    #[inline]
+    pub fn adding_replicas(&self) -> &[i32] {
+        self.sparse.lists().adding
+    }
+
+    /// Returns the eligible leader replicas: they have everything below the high watermark (KIP-966).
+    #[inline]
+    pub fn elr(&self) -> &[i32] {
+        self.sparse.lists().elr
+    }
+
+    /// Returns the last known eligible leader replicas. In Kafka 4.x that is only the last leader.
+    #[inline]
+    pub fn last_known_elr(&self) -> &[i32] {
+        self.sparse.lists().last_known_elr
     }
 
     pub fn has_leader(&self) -> bool {
@@ -238,7 +257,7 @@ impl PartitionRegistration {
 
     /// Returns true if a reassignment is in progress.
     pub fn is_reassigning(&self) -> bool {
-        !self.removing_replicas.is_empty() || !self.adding_replicas.is_empty()
+        !self.removing_replicas().is_empty() || !self.adding_replicas().is_empty()
     }
 
     pub fn directory_of(&self, broker: i32) -> Option<Uuid> {
@@ -254,8 +273,8 @@ impl PartitionRegistration {
             partition_epoch: self.partition_epoch,
             replicas: self.replicas.to_vec(),
             isr: self.isr.to_vec(),
-            elr: self.elr.to_vec(),
-            last_known_elr: self.last_known_elr.to_vec(),
+            elr: self.elr().to_vec(),
+            last_known_elr: self.last_known_elr().to_vec(),
         }
     }
 }
@@ -317,8 +336,12 @@ mod tests {
         let mut before = registration();
         let id = TopicIdPartition { topic_id: Uuid([9; 16]), partition: 4 };
         assert_eq!(before.to_record(id).eligible_leader_replicas, None);
-        before.elr = [2][..].into();
-        before.last_known_elr = [3][..].into();
+        before.sparse = SparseReplicas::new(SparseLists {
+            removing: &[1],
+            adding: &[2, 3],
+            elr: &[2],
+            last_known_elr: &[3],
+        });
         before.leader_recovery_state = LeaderRecoveryState::Recovering;
         assert_eq!(PartitionRegistration::from_record(&before.to_record(id)), Some(before));
     }

@@ -262,7 +262,7 @@ impl ReplicaManager {
         let Some(gap) = self.table.get_mut(ix).log_mut().take_unexplained_gap() else { return true };
         // A replica that can be elected must keep all of its records.
         let is_eligible =
-            registration.isr.contains(&self.node_id) || registration.elr.contains(&self.node_id);
+            registration.isr.contains(&self.node_id) || registration.elr().contains(&self.node_id);
         is_eligible || self.truncate(ctx, ix, gap).is_ok()
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
-use broker_core::metadata::{MetadataImage, PartitionRegistration};
+use broker_core::metadata::MetadataImage;
 use broker_core::node::Node;
 use broker_core::replica::{ReplicaRole, ReplicaView};
 use sim::runner::steps::evaluate::{GroupUnavailable, QuorumView};
@@ -142,19 +142,10 @@ impl Inspection {
     }
 
     fn partitions(&self) -> SortedMap<(String, i32), PartitionState> {
-        let state = |partition: &PartitionRegistration| PartitionState {
-            leader: partition.leader,
-            leader_epoch: partition.leader_epoch,
-            partition_epoch: partition.partition_epoch,
-            replicas: partition.replicas.to_vec(),
-            isr: partition.isr.to_vec(),
-            elr: partition.elr.to_vec(),
-            last_known_elr: partition.last_known_elr.to_vec(),
-        };
         let topics = self.image.topics.iter();
         topics
             .flat_map(|topic| {
-                topic.partitions.iter().map(|(index, p)| ((topic.name.to_string(), *index), state(p)))
+                topic.partitions.iter().map(|(index, p)| ((topic.name.to_string(), *index), p.state()))
             })
             .collect()
     }

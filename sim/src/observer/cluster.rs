@@ -1,6 +1,6 @@
 //! Applies what the metadata log has committed to the state of the cluster, and tells the subscribers.
 
-use broker_core::event::{Event, PartitionState, TopicPartition};
+use broker_core::event::{Event, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use checkers::suite::Nodes;
 use world::{ProcId, SimTime, World};
@@ -72,15 +72,7 @@ impl Observer {
         }
         for topic in image.topics.iter() {
             for (index, p) in &topic.partitions {
-                let state = PartitionState {
-                    leader: p.leader,
-                    leader_epoch: p.leader_epoch,
-                    partition_epoch: p.partition_epoch,
-                    replicas: p.replicas.to_vec(),
-                    isr: p.isr.to_vec(),
-                    elr: p.elr.to_vec(),
-                    last_known_elr: p.last_known_elr.to_vec(),
-                };
+                let state = p.state();
                 let partition = TopicPartition { topic: topic.name.clone(), partition: *index };
                 let key = (topic.name.to_string(), *index);
                 let change = ClusterChange::Loaded(PartitionUpdate {

@@ -96,8 +96,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             election: Election::Online,
             isr: partition.isr.clone(),
             replicas: partition.replicas.clone(),
-            removing: Replicas::from_slice(&partition.removing_replicas),
-            adding: Replicas::from_slice(&partition.adding_replicas),
+            removing: Replicas::from_slice(partition.removing_replicas()),
+            adding: Replicas::from_slice(partition.adding_replicas()),
             unclean_shutdown: None,
             leader_recovery_state: partition.leader_recovery_state,
             directory: None,
@@ -153,12 +153,12 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// current ISR and ELR members that are not in the target ISR and did not shut down uncleanly.
     fn target_elr(&self) -> Replicas {
         if !self.elr_enabled {
-            return Replicas::from_slice(&self.partition.elr);
+            return Replicas::from_slice(self.partition.elr());
         }
         if self.isr.len() >= self.min_isr {
             return Replicas::new();
         }
-        let candidates = self.partition.elr.iter().chain(&self.partition.isr).copied();
+        let candidates = self.partition.elr().iter().chain(&self.partition.isr).copied();
         let stays = |r: &i32| !self.isr.contains(r) && self.unclean_shutdown != Some(*r);
         let mut elr: Replicas = candidates.filter(stays).collect();
         elr.sort_unstable();
@@ -224,7 +224,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if !self.elr_enabled || !self.isr.is_empty() || !elr.is_empty() {
             return None;
         }
-        match self.partition.last_known_elr[..] {
+        match *self.partition.last_known_elr() {
             [leader] if (self.is_acceptable_leader)(leader) => Some(ElectionResult { leader, unclean: true }),
             _ => None,
         }
@@ -242,7 +242,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if record.isr.is_some() || !self.elr_enabled {
             elr.clear();
         }
-        if elr[..] != self.partition.elr[..] {
+        if elr[..] != *self.partition.elr() {
             record.eligible_leader_replicas = Some(elr.to_vec());
         }
     }
@@ -261,9 +261,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         let partition = self.partition;
         // The ISR need not be empty yet: its other members may be unable to lead.
-        if record.leader == NO_LEADER && partition.last_known_elr.is_empty() {
+        if record.leader == NO_LEADER && partition.last_known_elr().is_empty() {
             record.last_known_elr = Some(alloc::vec![partition.leader]);
-        } else if record.leader >= 0 && !partition.last_known_elr.is_empty() {
+        } else if record.leader >= 0 && !partition.last_known_elr().is_empty() {
             record.last_known_elr = Some(Vec::new());
         }
     }
@@ -277,10 +277,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         if self.replicas != partition.replicas {
             record.replicas = Some(self.replicas.to_vec());
         }
-        if self.removing[..] != partition.removing_replicas[..] {
+        if self.removing[..] != *partition.removing_replicas() {
             record.removing_replicas = Some(self.removing.to_vec());
         }
-        if self.adding[..] != partition.adding_replicas[..] {
+        if self.adding[..] != *partition.adding_replicas() {
             record.adding_replicas = Some(self.adding.to_vec());
         }
     }

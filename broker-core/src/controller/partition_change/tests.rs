@@ -1,6 +1,7 @@
 //! Each case is three strings: the partition, the change, and the expected record.
 
 use super::*;
+use crate::metadata::{SparseLists, SparseReplicas};
 use alloc::string::{String, ToString};
 use core::fmt::Write as _;
 
@@ -34,10 +35,17 @@ fn partition(text: &str) -> PartitionRegistration {
                 p.leader = p.isr.first().copied().unwrap_or(NO_LEADER);
             }
             "leader" => p.leader = value.parse().unwrap(),
-            "elr" => p.elr = ids(value)[..].into(),
-            "last" => p.last_known_elr = ids(value)[..].into(),
-            "removing" => p.removing_replicas = ids(value)[..].into(),
-            "adding" => p.adding_replicas = ids(value)[..].into(),
+            "elr" => p.sparse = SparseReplicas::new(SparseLists { elr: &ids(value), ..p.sparse.lists() }),
+            "last" => {
+                p.sparse =
+                    SparseReplicas::new(SparseLists { last_known_elr: &ids(value), ..p.sparse.lists() })
+            }
+            "removing" => {
+                p.sparse = SparseReplicas::new(SparseLists { removing: &ids(value), ..p.sparse.lists() })
+            }
+            "adding" => {
+                p.sparse = SparseReplicas::new(SparseLists { adding: &ids(value), ..p.sparse.lists() })
+            }
             "recovering" => p.leader_recovery_state = LeaderRecoveryState::Recovering,
             _ => panic!("{name}?"),
         }

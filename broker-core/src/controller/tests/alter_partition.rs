@@ -178,7 +178,7 @@ fn completing_a_reassignment_may_replace_the_leader() {
     cluster.reassign("p2", 1, Some(&[2, 3])).unwrap();
     let p = cluster.partition("p2", 1);
     assert_eq!(
-        (&p.replicas[..], &p.adding_replicas[..], &p.removing_replicas[..]),
+        (&p.replicas[..], p.adding_replicas(), p.removing_replicas()),
         (&[2, 3, 1][..], &[3][..], &[1][..])
     );
     assert_eq!(cluster.ongoing(), [(0, vec![3, 1, 2]), (1, vec![2, 3, 1])]);
@@ -218,7 +218,7 @@ fn a_removed_replica_that_is_still_eligible_cannot_return_to_a_partition_without
     cluster.reassign("t", 1, Some(&[1])).unwrap();
     cluster.kill(1);
     let before = cluster.partition("t", 1).clone();
-    assert_eq!((before.leader, &before.elr[..]), (-1, &[1, 2, 3][..]));
+    assert_eq!((before.leader, before.elr()), (-1, &[1, 2, 3][..]));
     assert_eq!(cluster.reassign("t", 1, Some(&[1, 2, 3])), Err(ErrorCode::UNKNOWN_SERVER_ERROR));
     assert_eq!(*cluster.partition("t", 1), before);
     // Kafka looks up the directory only for an active broker.

@@ -408,7 +408,7 @@ impl MetadataImage {
             let unknown = || ImageError::UnknownTopicName { offset, name: name.to_string() };
             alloc::vec![self.topics.id_of(name).ok_or_else(unknown)?]
         };
-        let has_elr = |p: &PartitionRegistration| !p.elr.is_empty() || !p.last_known_elr.is_empty();
+        let has_elr = |p: &PartitionRegistration| !p.elr().is_empty() || !p.last_known_elr().is_empty();
         for topic_id in ids {
             // Check first, because mutable access copies a shared topic.
             if !self.topics.topic(topic_id).is_some_and(|t| t.partitions.values().any(has_elr)) {

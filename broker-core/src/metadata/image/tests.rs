@@ -149,7 +149,7 @@ fn clear_elr_bumps_the_epoch_only_of_partitions_with_an_elr() {
     image.apply(&ClearElrRecord { topic_name: "".into() }.into(), 20, &mut delta).unwrap();
     let of = |partition| image.partition(TopicIdPartition { topic_id: TOPIC, partition }).unwrap().clone();
     assert_eq!((of(0).partition_epoch, of(1).partition_epoch), (8, 9));
-    assert!(of(1).elr.is_empty());
+    assert!(of(1).elr().is_empty());
     assert_eq!(delta.partitions.len(), 1);
 
     let unknown = image.apply(&ClearElrRecord { topic_name: "nope".into() }.into(), 21, &mut delta);

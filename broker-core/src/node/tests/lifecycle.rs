@@ -297,12 +297,7 @@ fn sole_replica_loses_and_regains_leadership() {
     let image = lab.node("controller-101").image();
     let topic = image.topics.topic_named("orders").unwrap();
     let p = &topic.partitions[&0];
-    assert_eq!(
-        (p.leader, p.elr.as_slice(), p.last_known_elr.as_slice()),
-        (-1, &[1][..], &[1][..]),
-        "{p:?} {:#?}",
-        tail(&lab)
-    );
+    assert_eq!((p.leader, p.elr(), p.last_known_elr()), (-1, &[1][..], &[1][..]), "{p:?} {:#?}", tail(&lab));
     lab.start("broker-1");
     lab.run_until(20_000, "it serves again", TestCluster::all_running);
     let mut c = client(&mut lab, 1);

@@ -216,7 +216,7 @@ fn change_reason(
     let has_left = |broker: &i32| {
         // A leader ranks above the rest of the ISR, and the ISR above the ELR.
         let rank = |it: &PartitionRegistration| {
-            (it.leader == *broker, it.isr.contains(broker), it.elr.contains(broker))
+            (it.leader == *broker, it.isr.contains(broker), it.elr().contains(broker))
         };
         rank(after) < rank(before)
     };

@@ -53,7 +53,7 @@ impl FilmBuilder {
                 };
                 let (leader, epoch) = (loaded.leader, loaded.leader_epoch);
                 let (replicas, isr, elr) =
-                    (loaded.replicas.to_vec(), loaded.isr.to_vec(), loaded.elr.to_vec());
+                    (loaded.replicas.to_vec(), loaded.isr.to_vec(), loaded.elr().to_vec());
                 let kind =
                     Kind::Partition { partition, leader, epoch, replicas, isr, elr, reason: Reason::Loaded };
                 if reported.get(&name) != Some(&kind) {

@@ -112,9 +112,7 @@ fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
         else {
             continue;
         };
-        let fully_replicated = state.isr.len() == state.replicas.len()
-            && state.adding_replicas.is_empty()
-            && state.removing_replicas.is_empty();
+        let fully_replicated = state.isr.len() == state.replicas.len() && !state.is_reassigning();
         if !fully_replicated {
             continue;
         }

@@ -363,7 +363,7 @@ pub(crate) fn cluster_health(
         let mut members: SortedSet<i32> = state.isr.iter().copied().collect();
         let registered = image.and_then(|i| i.topics.topic_named(topic)?.partitions.get(number));
         if let Some(registered) = registered {
-            members.retain(|m| !registered.removing_replicas.contains(m));
+            members.retain(|m| !registered.removing_replicas().contains(m));
         }
         let known = match world.has_observed_nodes() {
             true => MergedView::observed(runner, world, (topic, *number), state),
