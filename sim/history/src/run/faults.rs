@@ -243,7 +243,7 @@ impl RunHistory {
             How::Disk(kind) => (CauseKind::DiskFault, format!("on the disk of {name}, {kind}")),
             How::Intercepted(api) => {
                 let request = match api {
-                    Api::Kafka(_) | Api::MetadataFetch => &format!("a {api} request"),
+                    Api::Kafka(_) | Api::MetadataFetch => &a_request(api.name()),
                     Api::SqlCommit => "a database commit",
                     Api::SqlWrite => "a database write",
                     Api::HttpRequest => "an HTTP request",
@@ -274,5 +274,22 @@ impl RunHistory {
     /// Returns the step that has injected a fault.
     pub fn step_of(&self, fault: &Fault) -> Option<Cause> {
         Some(self.steps[fault.step?].cause())
+    }
+}
+
+/// Names a request of one of Kafka's APIs, with its article.
+pub(crate) fn a_request(api: &str) -> String {
+    let article = if api.starts_with(['A', 'E', 'I', 'O', 'U']) { "an" } else { "a" };
+    format!("{article} {api} request")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn request_has_the_article_of_its_api() {
+        assert_eq!(a_request(ApiKey::Produce.name()), "a Produce request");
+        assert_eq!(a_request(ApiKey::OffsetCommit.name()), "an OffsetCommit request");
     }
 }

@@ -27,6 +27,7 @@ use world::{FaultKind, ProcId, SimTime, World};
 pub(crate) use chain::Chain;
 use expiries::Expiries;
 pub use expiries::Timeouts;
+pub(crate) use faults::a_request;
 pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, Period};
 pub(crate) use leaders::Election;
 pub use leaders::{Leaders, Term};

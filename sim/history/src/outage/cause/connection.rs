@@ -13,7 +13,7 @@ use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, before};
 use crate::outage::MIN_OUTAGE;
-use crate::run::How;
+use crate::run::{How, a_request};
 
 /// A client's request or backoff may have begun this long before the wait that is explained.
 const EARLIER: Nanos = Nanos::from_secs(2);
@@ -57,8 +57,8 @@ impl Diagnosis<'_> {
     pub(super) fn intercepted(&self, proc: ProcId, since: SimTime) -> Option<Chain> {
         let hit = self.past(proc).hit.filter(|hit| hit.at + EARLIER >= since)?;
         let text = format!(
-            "a {} request of {} to {} was intercepted",
-            hit.api,
+            "{} of {} to {} was intercepted",
+            a_request(hit.api.name()),
             self.name(proc),
             self.node_name(hit.broker)
         );
