@@ -4,6 +4,9 @@
 
 const { Kafka, Partitioners, logLevel } = require("kafkajs");
 
+// This must exceed the rebalance timeout, 60 s by default, and the longest time that the handler may take.
+const MAX_SILENCE_MS = 65_000;
+
 const brokers = (process.env.KAFKA_BOOTSTRAP_SERVERS ?? "localhost:9092").split(",");
 const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING });
 const consumer = kafka.consumer({ groupId: "billing" });
@@ -25,9 +28,17 @@ function exit(error) {
   process.exit(1);
 }
 
-async function main() {
+function exitIfConsumerStops() {
   // After an error that is not retriable, KafkaJS stops the consumer and leaves the process running.
   consumer.on(consumer.events.CRASH, ({ payload }) => exit(payload.error));
+
+  // After a failed commit, it can also hang without any error: see docs/kafka-bugs.md.
+  const watchdog = setTimeout(() => exit(new Error("the consumer gets no responses")), MAX_SILENCE_MS);
+  consumer.on(consumer.events.REQUEST, () => watchdog.refresh());
+}
+
+async function main() {
+  exitIfConsumerStops();
   await producer.connect();
   await consumer.connect();
   await consumer.subscribe({ topic: "orders", fromBeginning: true });
