@@ -26,7 +26,7 @@ const JVM: Cost = Cost { seconds: 5.0, bytes: 170e6 };
 const PARTITION: Cost = Cost { seconds: 40e-6, bytes: 5000.0 };
 const REPLICA: Cost = Cost { seconds: 40e-6, bytes: 3800.0 };
 /// Each node has the metadata of all partitions.
-const PARTITION_ON_NODE: Cost = Cost { seconds: 1e-6, bytes: 200.0 };
+const PARTITION_ON_NODE: Cost = Cost { seconds: 1e-6, bytes: 175.0 };
 const FRAME: Cost = Cost { seconds: 2e-6, bytes: 0.0 };
 /// The extra cost of a frame in a run that is filmed, traced or captured.
 const RECORDED_FRAME: Cost = Cost { seconds: 3e-6, bytes: 400.0 };

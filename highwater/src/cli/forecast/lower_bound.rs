@@ -13,7 +13,7 @@ use super::steps;
 /// About three quarters of the bytes that were measured for each.
 const PARTITION_BYTES: f64 = 3700.0;
 const REPLICA_BYTES: f64 = 2700.0;
-const PARTITION_ON_NODE_BYTES: f64 = 120.0;
+const PARTITION_ON_NODE_BYTES: f64 = 100.0;
 /// The young generation of a JVM and Kafka's classes. A whole node takes more than twice as much.
 const JVM_BYTES: f64 = 60e6;
 
