@@ -96,11 +96,15 @@ fn aligned(cells: &[Cell]) -> String {
 /// Returns a paragraph for each row whose figures leave out runs.
 fn unfinished(cells: &[Cell]) -> String {
     let mut text = String::new();
-    for (row, cell) in (1..).zip(cells) {
+    for cell in cells {
         let Some((runs, seed)) = cell.unfinished else { continue };
         let runs = counted(runs, "run");
-        let _ =
-            writeln!(text, "\nRow {row} leaves out {runs} that did not finish. The first has seed {seed}.");
+        let [acks, min_isr, replicas, unclean, flush, ..] = columns(cell);
+        let _ = writeln!(
+            text,
+            "\nThe row with acks {acks}, min ISR {min_isr}, replicas {replicas}, unclean {unclean} and flush {flush}\n\
+             leaves out {runs} that did not finish. The first has seed {seed}."
+        );
     }
     text
 }
@@ -231,13 +235,13 @@ mod tests {
     #[test]
     fn both_tables_name_the_runs_that_they_leave_out() {
         let mut cells = [cell(1.0), cell(1.0)];
+        cells[1].settings.flush = true;
         cells[1].add(4, None);
+        let expected = "The row with acks all, min ISR 2, replicas 3, unclean no and flush yes\n\
+                        leaves out 1 run that did not finish. The first has seed 4.\n";
 
         for text in [terminal(&cells, |_, _| String::new()), markdown(&cells)] {
-            assert!(
-                text.ends_with("Row 2 leaves out 1 run that did not finish. The first has seed 4.\n"),
-                "{text}"
-            );
+            assert!(text.ends_with(expected), "{text}");
         }
     }
 }
