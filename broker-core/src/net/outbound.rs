@@ -269,7 +269,7 @@ impl Channel {
         };
         let mut reader = Reader::new(frame);
         let header = ResponseHeader::decode(&mut reader, pending.key, pending.version)
-            .map_err(|e| format!("invalid header in a {} response: {e}", pending.key))?;
+            .map_err(|e| format!("invalid header in the {} response: {e}", pending.key))?;
         if header.correlation_id != pending.correlation_id {
             return Err(format!(
                 "Correlation id for response ({}) does not match request ({})",

@@ -402,7 +402,9 @@ impl Cluster {
     pub fn show(&self, name: &str, partition_id: i32) -> String {
         let p = self.partition(name, partition_id);
         let list = |ids: &[i32]| ids.iter().map(|r| r.to_string()).collect::<Vec<_>>().join(",");
-        let (isr, elr, last) = (list(&p.isr), list(p.elr()), list(p.last_known_elr()));
+        let isr = list(&p.isr);
+        let elr = list(p.elr());
+        let last = list(p.last_known_elr());
         alloc::format!("leader {} epoch {} isr [{isr}] elr [{elr}] last [{last}]", p.leader, p.leader_epoch)
     }
 
