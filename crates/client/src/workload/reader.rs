@@ -148,7 +148,7 @@ impl ReaderClient {
             let polled = self.consumer.poll_with_epochs(codecs, out, &mut |partition, epoch, record| {
                 collector.push(partition, epoch, record);
                 if !in_full.is_empty() {
-                    keep_whole(in_full, partition, record, &mut whole);
+                    keep_whole(in_full, partition, *record, &mut whole);
                 }
             });
             for (partition, record) in whole {
@@ -205,14 +205,15 @@ impl ReaderClient {
     }
 }
 
+/// Takes a copy of the record. With a reference, the caller would have to build every record in memory.
 #[cold]
 fn keep_whole(
     topics: &[Arc<str>],
     partition: &TopicPartition,
-    record: &Record<'_>,
+    record: Record<'_>,
     whole: &mut Vec<(TopicPartition, Box<WholeRecord>)>,
 ) {
     if topics.contains(&partition.topic) {
-        whole.push((partition.clone(), Box::new(record.into())));
+        whole.push((partition.clone(), Box::new(WholeRecord::from(&record))));
     }
 }
