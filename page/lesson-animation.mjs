@@ -1,9 +1,9 @@
 #!/usr/bin/env node
-// Remakes docs/images/lesson.gif from the film of the lesson on an unclean election. Needs Chromium and ImageMagick.
+// Remakes docs/images/lesson.gif from the film of the lesson on an unclean election. Needs Chromium and FFmpeg.
 //
 //   page/lesson-animation.mjs BINARY
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -16,6 +16,8 @@ const SCREEN = { width: 880, height: 495 };
 const PAGE_MS = 160;
 const FRAME_MS = 80;
 const STOP_MS = 2200;
+/** With one palette and no dithering, a frame stores only the pixels that have changed. */
+const ONE_PALETTE = "split[all][frames];[all]palettegen[palette];[frames][palette]paletteuse=dither=none";
 
 if (process.argv.length !== 3) {
   console.error("usage: page/lesson-animation.mjs BINARY");
@@ -37,7 +39,7 @@ await page.locator(".cv-frame").waitFor();
 await page.clock.install({ time: 0 });
 await page.clock.pauseAt(60_000);
 
-/** The arguments of `convert`: each frame, after its delay. */
+/** The entries of FFmpeg's `concat` list. */
 const frames = [];
 await addFrame(STOP_MS);
 while (!(await page.locator("h1").innerText()).startsWith(LAST_HEADLINE)) {
@@ -52,10 +54,15 @@ await addFrame(STOP_MS);
 await browser.close();
 
 const gif = fileURLToPath(new URL("../docs/images/lesson.gif", import.meta.url));
-execFileSync("convert", ["-loop", "0", ...frames, "+dither", "+remap", "-layers", "Optimize", gif]);
+const list = join(scratch, "frames.txt");
+writeFileSync(list, frames.join(""));
+const input = ["-f", "concat", "-i", list];
+// FFmpeg ignores the last duration of the list, and takes this one in hundredths of a second.
+const timing = ["-fps_mode", "vfr", "-final_delay", `${STOP_MS / 10}`];
+execFileSync("ffmpeg", ["-y", "-loglevel", "error", ...input, "-vf", ONE_PALETTE, ...timing, gif]);
 
 async function addFrame(/** @type {number} */ ms) {
-  const path = join(scratch, `${frames.length}.png`);
-  await page.screenshot({ path, animations: "disabled" });
-  frames.push("-delay", `${ms}x1000`, path);
+  const name = `${frames.length}.png`;
+  await page.screenshot({ path: join(scratch, name), animations: "disabled" });
+  frames.push(`file ${name}\nduration ${ms}ms\n`);
 }
