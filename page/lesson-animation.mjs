@@ -57,7 +57,7 @@ const gif = fileURLToPath(new URL("../docs/images/lesson.gif", import.meta.url))
 const list = join(scratch, "frames.txt");
 writeFileSync(list, frames.join(""));
 const input = ["-f", "concat", "-i", list];
-// FFmpeg ignores the last duration of the list, and takes this one in hundredths of a second.
+// FFmpeg ignores the last duration of the list, and uses -final_delay, which is in hundredths of a second.
 const timing = ["-fps_mode", "vfr", "-final_delay", `${STOP_MS / 10}`];
 execFileSync("ffmpeg", ["-y", "-loglevel", "error", ...input, "-vf", ONE_PALETTE, ...timing, gif]);
 

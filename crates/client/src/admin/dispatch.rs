@@ -123,8 +123,6 @@ impl Admin {
         self.close_request(request.call, Some(result));
     }
 
-    // --- completing calls
-
     pub(super) fn on_request_done(&mut self, now: Now, done: Completion<u64>, out: &mut Outputs) {
         let Some(request) = self.requests.get_mut(&done.call) else { return };
         let step = match &done.outcome {

@@ -205,7 +205,7 @@ impl ReaderClient {
     }
 }
 
-/// Takes a copy of the record. With a reference, the caller would have to build every record in memory.
+/// Takes a copy of the record. A reference would force the caller's loop to store every record on the stack.
 #[cold]
 fn keep_whole(
     topics: &[Arc<str>],
