@@ -147,7 +147,8 @@ impl Admin {
                 self.fail(now, done.call, error);
             }
             Ok(Step::Next { partial, next, after_error }) => {
-                let (call, deadline) = (request.call, (request.deadline, request.deadline_wall_ms));
+                let call = request.call;
+                let deadline = (request.deadline, request.deadline_wall_ms);
                 let tries = request.tries + u32::from(after_error);
                 self.requests.remove(&done.call);
                 for next in next {
