@@ -71,12 +71,13 @@ impl Partition {
         // Where the replica has all its records, they count. They can be of two lineages: after a bug, or if its leader
         // had removed the epoch at which the logs differ.
         let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([replica.log_end]);
-        for (&(epoch, start), _) in replica.epochs.iter().zip(ends).filter(|(_, end)| *end > intact_from) {
-            epochs.retain(|(earlier, _)| *earlier <= epoch);
-            if epochs.last().is_none_or(|(last, _)| *last < epoch) {
-                epochs.push((epoch, start.max(intact_from)));
-            }
+        let intact = &replica.epochs[ends.take_while(|end| *end <= intact_from).count()..];
+        if let Some((first, _)) = intact.first() {
+            epochs.retain(|(earlier, _)| earlier <= first);
         }
+
+        epochs.extend(intact.iter().map(|&(epoch, start)| (epoch, start.max(intact_from))));
+        epochs.dedup_by_key(|(epoch, _)| *epoch);
         epochs
     }
 

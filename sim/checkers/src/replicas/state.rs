@@ -31,7 +31,8 @@ pub enum ShutdownKind {
 pub struct Replica {
     pub log_end: i64,
     pub high_watermark: i64,
-    /// Pairs of leader epoch and start offset, both ascending. Only epochs that have records are listed.
+    /// Pairs of leader epoch and start offset, in the order of the log. Only epochs that have records are listed. They
+    /// ascend unless the log violates `MonotonicEpoch`.
     pub epochs: Vec<(i32, i64)>,
     /// The epoch of the record before the log end offset, while `epochs` is empty because all records are removed.
     pub expired_epoch: Option<i32>,
@@ -61,7 +62,7 @@ pub struct Replica {
 
 impl Replica {
     pub fn append(&mut self, mark: &BatchMark) {
-        if self.epochs.last().is_none_or(|(epoch, _)| *epoch < mark.epoch) {
+        if self.epochs.last().is_none_or(|(epoch, _)| *epoch != mark.epoch) {
             self.epochs.push((mark.epoch, mark.base_offset));
         }
         self.log_end = mark.last_offset + 1;

@@ -146,4 +146,18 @@ mod tests {
         assert_eq!([epoch(1, 1), epoch(2, 3), epoch(1, 5), epoch(3, 1)], [Some(0), Some(1), Some(2), None]);
         assert_eq!([0, 1, 2].map(|epoch| partition.any_replica_has(11, epoch)), [false, true, true]);
     }
+
+    #[test]
+    fn records_keep_their_epoch_behind_those_of_a_later_one() {
+        for cleaned in [0, 5] {
+            let mut replicas = replay(&replicated());
+            replicas.partition_mut(&tp()).cleaned = cleaned;
+            for event in [append(10, 12, 3, 8), append(13, 14, 0, 9), lead(4, 15, 10)] {
+                replicas.on_event(2, &event);
+            }
+
+            let partition = &replicas.partitions("t")[0];
+            assert_eq!(partition.leader_log.epochs, [(0, 0), (3, 10), (0, 13), (4, 15)]);
+        }
+    }
 }
