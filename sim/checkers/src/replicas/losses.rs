@@ -60,6 +60,11 @@ impl Partition {
 
     /// Returns the epochs of a replica's log from offset 0 on, although retention and compaction have removed some.
     pub(super) fn all_epochs(&self, replica: &Replica) -> Vec<(i32, i64)> {
+        // No lineage leads to a log that violates `MonotonicEpoch`.
+        if !replica.epochs.is_sorted() {
+            return replica.epochs.clone();
+        }
+
         let first_known = replica.epochs.first().map_or(replica.log_end, |(_, start)| *start);
         let intact_from = first_known.max(self.cleaned).min(replica.log_end);
         let mut epochs = self.lineage.epochs(replica.last_epoch());
@@ -71,13 +76,12 @@ impl Partition {
         // Where the replica has all its records, they count. They can be of two lineages: after a bug, or if its leader
         // had removed the epoch at which the logs differ.
         let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([replica.log_end]);
-        let intact = &replica.epochs[ends.take_while(|end| *end <= intact_from).count()..];
-        if let Some((first, _)) = intact.first() {
-            epochs.retain(|(earlier, _)| earlier <= first);
+        for (&(epoch, start), _) in replica.epochs.iter().zip(ends).filter(|(_, end)| *end > intact_from) {
+            epochs.retain(|(earlier, _)| *earlier <= epoch);
+            if epochs.last().is_none_or(|(last, _)| *last < epoch) {
+                epochs.push((epoch, start.max(intact_from)));
+            }
         }
-
-        epochs.extend(intact.iter().map(|&(epoch, start)| (epoch, start.max(intact_from))));
-        epochs.dedup_by_key(|(epoch, _)| *epoch);
         epochs
     }
 

@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn records_keep_their_epoch_behind_those_of_a_later_one() {
-        for cleaned in [0, 5] {
+        for cleaned in [0, 5, 12, 15] {
             let mut replicas = replay(&replicated());
             replicas.partition_mut(&tp()).cleaned = cleaned;
             for event in [append(10, 12, 3, 8), append(13, 14, 0, 9), lead(4, 15, 10)] {
