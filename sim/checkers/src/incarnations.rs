@@ -3,8 +3,10 @@
 //! The controller commits a deletion, and the brokers apply it later, one by one. Until then they append to a
 //! log that no guarantee covers, and their events must not be attributed to the next topic of that name. The
 //! topic id identifies the incarnation, and a broker reports it when it opens a log.
+//!
+//! A flipped bit can change the id on a broker's disk. That log then belongs to no topic, and the broker sets it aside.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::{Event, TopicPartition, Uuid};
@@ -17,9 +19,16 @@ pub struct Incarnations {
     deleted: SortedSet<Uuid>,
     /// For each broker and partition: the topic id of the log that it opened last.
     held: BTreeMap<(i32, TopicPartition), Uuid>,
+    /// The replicas in whose `partition.metadata` a bit has flipped. Their ids say nothing about the topic.
+    damaged: BTreeSet<(i32, TopicPartition)>,
 }
 
 impl Incarnations {
+    /// Records a flipped bit in the file that has a replica's topic id.
+    pub(crate) fn id_damaged(&mut self, node: i32, at: TopicPartition) {
+        self.damaged.insert((node, at));
+    }
+
     /// Handles an event of a node. Returns the name of a topic if the event shows that it was deleted.
     pub fn on_event(&mut self, node: i32, event: &Event) -> Option<Arc<str>> {
         match event {
@@ -30,8 +39,10 @@ impl Incarnations {
                 Some(topic.clone())
             }
             Event::LogOpened { partition, topic_id: Some(id), .. } => {
-                self.held.insert((node, partition.clone()), *id);
-                self.set_current(&partition.topic, *id)
+                let replica = (node, partition.clone());
+                let is_damaged = self.damaged.contains(&replica);
+                self.held.insert(replica, *id);
+                if is_damaged { None } else { self.set_current(&partition.topic, *id) }
             }
             _ => None,
         }
@@ -54,19 +65,30 @@ impl Incarnations {
         !self.deleted.is_empty() && self.deleted.contains(&topic_id)
     }
 
-    /// Returns true if a broker's event concerns a replica of a deleted topic.
+    /// Returns true if a broker's event concerns a replica of a deleted topic, or one with a damaged id.
     #[inline]
     pub(crate) fn is_stale_event(&self, node: i32, event: &Event) -> bool {
-        if self.deleted.is_empty() {
+        if self.deleted.is_empty() && self.damaged.is_empty() {
             return false;
         }
-        self.holds_deleted(node, event)
+        self.holds_stale_log(node, event)
     }
 
     #[inline(never)]
-    fn holds_deleted(&self, node: i32, event: &Event) -> bool {
-        let Some(replica) = event.replica() else { return false };
-        self.held.get(&(node, replica.clone())).is_some_and(|id| self.deleted.contains(id))
+    fn holds_stale_log(&self, node: i32, event: &Event) -> bool {
+        event.replica().is_some_and(|at| self.holds_deleted(node, at) || self.holds_stray(node, at))
+    }
+
+    /// Returns true if the log that a broker opened last belongs to a deleted topic.
+    pub(crate) fn holds_deleted(&self, node: i32, at: &TopicPartition) -> bool {
+        !self.deleted.is_empty()
+            && self.held.get(&(node, at.clone())).is_some_and(|id| self.deleted.contains(id))
+    }
+
+    /// Returns true if the log that a broker opened last has a damaged id.
+    pub(crate) fn holds_stray(&self, node: i32, at: &TopicPartition) -> bool {
+        let replica = (node, at.clone());
+        self.damaged.contains(&replica) && self.held.get(&replica) != self.current.get(&at.topic)
     }
 
     /// Returns true if a broker's replica may belong to the current incarnation of its topic.
@@ -139,6 +161,19 @@ mod tests {
         // Broker 2 restarts before it has applied the deletion, and opens the old log.
         assert_eq!(incarnations.on_event(2, &opened(FIRST)), None);
         assert!(incarnations.is_stale_event(2, &flushed()) && incarnations.is_stale_event(2, &opened(FIRST)));
+    }
+
+    #[test]
+    fn a_damaged_id_deletes_no_topic() {
+        let mut incarnations = one_topic();
+        incarnations.id_damaged(2, tp());
+        assert!(!incarnations.is_stale_event(2, &flushed()));
+
+        assert_eq!(incarnations.on_event(2, &opened(SECOND)), None);
+        assert!(!incarnations.is_stale_event(1, &flushed()) && incarnations.is_stale_event(2, &flushed()));
+
+        assert_eq!(incarnations.on_event(2, &opened(FIRST)), None);
+        assert!(!incarnations.is_stale_event(2, &flushed()));
     }
 
     #[test]

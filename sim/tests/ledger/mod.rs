@@ -1,6 +1,7 @@
 //! Every acknowledged message has one state, whoever produced it and however the run ends.
 
 mod appended;
+mod damaged_ids;
 mod groups;
 
 use std::path::Path;
@@ -23,9 +24,13 @@ fn document(clients: Value, steps: &[Value]) -> Value {
 }
 
 fn run(document: &Value) -> RunReport {
+    run_seed(document, 1)
+}
+
+fn run_seed(document: &Value, seed: u64) -> RunReport {
     let file = scenario::parse(Path::new("test.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &RunOptions::of_seed(seed)).unwrap().report
 }
 
 fn passes(document: &Value) -> RunReport {

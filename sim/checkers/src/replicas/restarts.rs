@@ -64,6 +64,14 @@ impl Replicas {
         }
     }
 
+    /// Records that a broker has read a damaged topic id. That costs the whole log, with the records that came after the flip.
+    pub(crate) fn stray_log_opened(&mut self, node: i32, at: &TopicPartition) {
+        let known = self.partitions(&at.topic).get(at.partition as usize);
+        if let Some((fault, _)) = known.and_then(|partition| flipped_bit(partition, node)) {
+            self.replica(node, at).fault = Some(fault);
+        }
+    }
+
     pub(super) fn log_dir_failed(&mut self, node: i32) {
         self.mark_replicas(node, DiskFault { kind: FaultKind::Failed, at: self.clock.now, covered: false });
     }

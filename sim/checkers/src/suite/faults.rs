@@ -1,6 +1,7 @@
 //! Collects the evidence that faults and elections provide.
 
 use broker_core::event::{PartitionState, TopicPartition};
+use broker_core::log::checkpoint::PARTITION_METADATA;
 use world::{ProcEvent, SimTime};
 
 use super::Checkers;
@@ -65,6 +66,10 @@ impl Checkers {
             Some(at) if &*at.topic == METADATA_TOPIC => {
                 self.quorum.disk_lost(id);
                 self.voters.fault(id, fault);
+            }
+            Some(at) if path.ends_with(PARTITION_METADATA) => {
+                self.replicas.bit_flipped(id, Some(&at), fault);
+                self.incarnations.id_damaged(id, at);
             }
             at => self.replicas.bit_flipped(id, at.as_ref(), fault),
         }

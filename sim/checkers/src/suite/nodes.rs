@@ -47,11 +47,11 @@ impl<'a> Nodes<'a> {
 }
 
 impl Checkers {
-    /// Tracks topic incarnations. Returns whether the event concerns a deleted topic, and the name of a topic
+    /// Tracks topic incarnations. Returns whether the event [is stale](Checkers::is_stale_event), and the name of a topic
     /// whose deletion it reveals.
     pub fn track_incarnation(&mut self, id: i32, event: &Event) -> (bool, Option<Arc<str>>) {
         if let Event::LogOpened { partition, .. } = event
-            && self.incarnations.is_stale_event(id, event)
+            && self.incarnations.holds_deleted(id, partition)
         {
             self.deletions.replaced(&partition.topic, self.replicas.clock.now);
         }
@@ -61,10 +61,16 @@ impl Checkers {
             Some(topic) => self.on_topic_vanished(topic),
             None => {}
         }
+
+        if let Event::LogOpened { partition, .. } = event
+            && self.incarnations.holds_stray(id, partition)
+        {
+            self.replicas.stray_log_opened(id, partition);
+        }
         (self.is_of_deleted_topic(id, event), deleted)
     }
 
-    /// Returns whether an event is about a replica of a deleted topic.
+    /// Returns whether an event is about a replica of a deleted topic, or one with a damaged topic id.
     #[inline(always)]
     pub fn is_stale_event(&self, id: i32, event: &Event) -> bool {
         self.incarnations.is_stale_event(id, event)
