@@ -123,8 +123,8 @@ impl Replicas {
         let partition = self.topics.partition(at);
         let held = partition.held_by(node);
         partition.end_term(node, self.clock.now);
-        let mut replica = Replica { log_end: found.log_end, ..Replica::default() };
-        replica.epochs.extend(found.epochs.iter().filter(|(_, start)| *start < found.log_end));
+        let epochs = epochs_of_records(partition, found);
+        let replica = Replica { log_end: found.log_end, epochs, ..Replica::default() };
         let Some(mut before) = partition.replicas.insert(node, replica) else { return };
         // Recovery finds the end after the last record.
         if before.gap.end == before.promised_end() && before.gap.contains(&found.log_end) {
@@ -171,8 +171,40 @@ impl Replicas {
     }
 }
 
+/// Returns the epochs of the records in an opened log, with their start offsets.
+fn epochs_of_records(partition: &Partition, found: &OpenedLog<'_>) -> Vec<(i32, i64)> {
+    if let Some(before) = partition.replicas.get(&found.node) {
+        // The checkpoint of the broker's epoch cache has no checksum, and the cache cannot describe an epoch that falls.
+        let is_cache_doubtful = flipped_bit(partition, found.node).is_some() || !before.epochs.is_sorted();
+        let has_same_files = before.shutdown == Some(ShutdownKind::Process) && !before.readded;
+        if is_cache_doubtful && has_same_files && found.log_end <= before.log_end {
+            return before.epochs_below(found.log_end).to_vec();
+        }
+    }
+
+    found.epochs.iter().copied().filter(|(_, start)| *start < found.log_end).collect()
+}
+
 /// Returns the last flipped bit in a replica's files, and the log end offset at that time.
 fn flipped_bit(partition: &Partition, node: i32) -> Option<(DiskFault, i64)> {
     let flip = partition.evidence.as_ref()?.copies.fault(node, FaultKind::Flipped)?;
     Some((flip.fault, flip.log_end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixtures::{opened, replay, replicated, tp};
+    use super::*;
+
+    #[test]
+    fn a_damaged_epoch_cache_does_not_change_the_records() {
+        let mut replicas = replay(&replicated());
+        let fault = DiskFault { kind: FaultKind::Flipped, at: replicas.clock.now, covered: false };
+        replicas.bit_flipped(2, Some(&tp()), fault);
+
+        replicas.on_process_exit(2);
+        replicas.on_event(2, &opened(10, &[(4, 0)]));
+
+        assert_eq!(replicas.partitions("t")[0].held_by(2), 10);
+    }
 }
