@@ -271,12 +271,15 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the log start offset of the newest leader, and the way in which it has moved.
+    /// Returns the offset below which the newest leader has removed records on purpose, and the way in which it did.
     fn removal(&self) -> (i64, Removal) {
         let seen = self.checkers.ledger.book(self.at).and_then(|book| book.topic.removal);
         let is_requested = self.checkers.settings.deletion_requested;
         let likely = if is_requested { Removal::Deletion } else { Removal::Retention };
-        (self.checkers.leader_log_start(self.at), seen.map_or(likely, |(_, removal)| removal))
+
+        let hidden = self.checkers.hidden_by_damaged_start(self.at);
+        let start = hidden.map_or_else(|| self.checkers.leader_log_start(self.at), |hidden| hidden.start);
+        (start, seen.map_or(likely, |(_, removal)| removal))
     }
 
     fn has_lost_metadata(&self) -> bool {

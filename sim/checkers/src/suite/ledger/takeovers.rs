@@ -54,22 +54,25 @@ impl Checkers {
         self.lose_stranded_without_copy(at);
     }
 
-    /// Closes the records that a new leader hides because a flipped bit has raised its checkpointed log start offset.
+    /// Returns the offsets that the newest leader hides because a flipped bit has raised its checkpointed log start offset.
     /// Without a flipped bit, `RecoveryKeepsPromised` reports such an offset.
-    fn lose_below_damaged_start(&mut self, at: PartitionIndex) {
-        let Some(model) = self.model(at) else { return };
-        let Some(((_, leader), evidence)) = model.newest().zip(model.evidence.as_ref()) else { return };
+    pub(super) fn hidden_by_damaged_start(&self, at: PartitionIndex) -> Option<Range<i64>> {
+        let model = self.model(at)?;
+        let (_, leader) = model.newest()?;
+        let has_flip = model.evidence.as_ref()?.copies.fault(leader, FaultKind::Flipped).is_some();
+
         let hidden = model.log_start..self.leader_log_start(at);
-        if hidden.is_empty() || evidence.copies.fault(leader, FaultKind::Flipped).is_none() {
-            return;
-        }
+        (has_flip && !hidden.is_empty()).then_some(hidden)
+    }
+
+    /// Closes the hidden records at a takeover, after which the followers adopt the damaged log start offset.
+    fn lose_below_damaged_start(&mut self, at: PartitionIndex) {
+        let Some(hidden) = self.hidden_by_damaged_start(at) else { return };
 
         let (topic, partition) = self.history.name(at);
         let names = self.names(at, hidden.clone());
-        let sign = format!(
-            "the log of broker-{leader} starts at {}, although nobody has deleted the message",
-            hidden.end
-        );
+        let sign =
+            format!("the leader's log starts at {}, although nobody has deleted the message", hidden.end);
         for entry in self.ledger.book_mut(at).entries.take(hidden) {
             let view = self.view(&topic, partition);
             for loss in self.losses(at, &entry, &names, &sign, |offset| view.corrupt_on_leader(offset)) {
@@ -284,13 +287,14 @@ impl Checkers {
 #[cfg(test)]
 mod tests {
     use broker_core::event::Event;
-    use reports::ledger::Balance;
+    use reports::ledger::{Balance, Unchecked};
     use world::ProcId;
 
     use super::*;
     use crate::ExemptionKind;
     use crate::ledger::{Writer, WriterKind};
     use crate::replicas::fixtures::{lead, replay, replicated, tp};
+    use crate::suite::{LogState, Settlement};
 
     /// Returns checkers that know of ten acknowledged records, the first two of which are deleted.
     fn partly_deleted() -> (Checkers, PartitionIndex) {
@@ -324,5 +328,18 @@ mod tests {
         assert_eq!((removed, lost), ([(Removal::Deletion, 2)].into(), 4));
         let (_, loss) = &checkers.ledger.unreported[0];
         assert_eq!(loss.exemption.as_ref().unwrap().kind, ExemptionKind::FlippedBit);
+    }
+
+    #[test]
+    fn hidden_records_are_not_checked_without_a_takeover() {
+        let (mut checkers, at) = partly_deleted();
+        checkers.bit_flipped(1, "data/log-start-offset-checkpoint");
+        checkers.ledger.book_mut(at).topic.log_starts.insert(1, (6, Removal::Deletion));
+
+        checkers
+            .settle(&Settlement { logs: [(at, LogState::NoLeader)].into(), ..Settlement::default() }, None);
+
+        let (_, _, balance) = checkers.ledger.balances().next().unwrap();
+        assert_eq!(balance.unchecked, [(Unchecked::NoLeader, 8)].into());
     }
 }
