@@ -361,6 +361,7 @@ fn derived_events_agree_in_rare_cases() {
     let cases = [
         (56, "an empty log restarts inside a batch"),
         (409, "one batch takes a directory offline and fences another broker"),
+        (530, "the last heartbeat of a broker that shuts down goes to a standby controller"),
         (597, "the cleaner runs before the broker has a role"),
         (708, "a log is truncated to an offset that compaction has removed"),
         (738, "retention runs in a process that never gets a role"),

@@ -139,7 +139,8 @@ impl ObservedNode {
                 step.metadata.brokers.entry(it.broker_id).or_default().previous_epoch =
                     it.previous_broker_epoch;
             }
-            AnyRequest::BrokerHeartbeat(it) => {
+            // Other controllers refuse the heartbeat, so it neither extends the session nor causes a fencing.
+            AnyRequest::BrokerHeartbeat(it) if self.quorum.member().is_leader => {
                 let reason = if it.want_shut_down { FenceReason::ShutDown } else { FenceReason::Requested };
                 let session_end = step.now + self.config.controller.session_timeout;
                 let wishes = step.metadata.brokers.entry(it.broker_id).or_default();
