@@ -176,8 +176,9 @@ fn epochs_of_records(partition: &Partition, found: &OpenedLog<'_>) -> Vec<(i32, 
     if let Some(before) = partition.replicas.get(&found.node) {
         // The checkpoint of the broker's epoch cache has no checksum, and the cache cannot describe an epoch that falls.
         let is_cache_doubtful = flipped_bit(partition, found.node).is_some() || !before.epochs.is_sorted();
-        let has_same_files = before.shutdown == Some(ShutdownKind::Process) && !before.readded;
-        if is_cache_doubtful && has_same_files && found.log_end <= before.log_end {
+        let has_same_files =
+            before.shutdown.is_some_and(|kind| kind != ShutdownKind::Disk) && !before.readded;
+        if is_cache_doubtful && has_same_files && found.log_end <= before.promised_end() {
             return before.epochs_below(found.log_end).to_vec();
         }
     }
