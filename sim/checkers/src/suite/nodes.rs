@@ -67,7 +67,7 @@ impl Checkers {
         {
             self.replicas.stray_log_opened(id, partition);
         }
-        (self.is_of_deleted_topic(id, event), deleted)
+        (self.track_stale_event(id, event), deleted)
     }
 
     /// Returns whether an event is about a replica of a deleted topic, or one with a damaged topic id.
@@ -78,7 +78,7 @@ impl Checkers {
 
     /// Like [`Checkers::is_stale_event`], and records appends to such a replica.
     #[inline(always)]
-    fn is_of_deleted_topic(&mut self, id: i32, event: &Event) -> bool {
+    fn track_stale_event(&mut self, id: i32, event: &Event) -> bool {
         let stale = self.incarnations.is_stale_event(id, event);
         if stale && let Event::RecordsAppended { partition, log_end_offset, batches, as_leader, .. } = event {
             self.deletions.appended(partition, *log_end_offset, self.replicas.clock.moment());
@@ -120,7 +120,7 @@ impl Checkers {
     /// if one of them is violated.
     #[inline(always)]
     pub fn on_replication_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) -> bool {
-        if !self.unchecked && !self.is_of_deleted_topic(id, event) {
+        if !self.unchecked && !self.track_stale_event(id, event) {
             self.poll_settings(nodes);
             self.replicas.on_event(id, event);
         }
