@@ -200,7 +200,7 @@ impl<'a> PartitionView<'a> {
     }
 
     /// Returns the exemption for a record that a leader may have served from a corrupt file.
-    pub(super) fn corrupt_on_leader(self, offset: i64) -> Option<Exemption> {
+    fn corrupt_on_leader(self, offset: i64) -> Option<Exemption> {
         let mut faults = self.evidence()?.copies.faults.iter();
         let flip = faults.find(|f| f.fault.kind == FaultKind::Flipped && f.led && offset < f.log_end)?;
         Some(ExemptionKind::FlippedBit.because(format!(

@@ -382,7 +382,7 @@ impl Checkers {
         known.copied().unwrap_or((0, Removal::Retention))
     }
 
-    fn by_epoch(&self, at: PartitionIndex, offsets: Range<i64>) -> Vec<(TopicEpoch, Range<i64>)> {
+    pub(super) fn by_epoch(&self, at: PartitionIndex, offsets: Range<i64>) -> Vec<(TopicEpoch, Range<i64>)> {
         match self.model(at) {
             Some(model) => model.by_epoch(offsets),
             None => vec![(TopicEpoch::UNKNOWN, offsets)],

@@ -278,7 +278,8 @@ impl<'a> Comparison<'a> {
         let likely = if is_requested { Removal::Deletion } else { Removal::Retention };
 
         let hidden = self.checkers.hidden_by_damaged_start(self.at);
-        let start = hidden.map_or_else(|| self.checkers.leader_log_start(self.at), |hidden| hidden.start);
+        let start =
+            hidden.map_or_else(|| self.checkers.leader_log_start(self.at), |(offsets, _)| offsets.start);
         (start, seen.map_or(likely, |(_, removal)| removal))
     }
 

@@ -11,7 +11,6 @@ use wire::TopicPartition;
 
 use super::{Checkers, Names, by_offset};
 use crate::evidence::Exemption;
-use crate::evidence::copies::FaultKind;
 use crate::history::{Message, PartitionIndex};
 use crate::ledger::{Entry, Loss, State};
 use crate::replicas::state::Partition;
@@ -52,34 +51,6 @@ impl Checkers {
         self.lose_below_damaged_start(at);
         self.adopt_log_start(at, succession.common_end);
         self.lose_stranded_without_copy(at);
-    }
-
-    /// Returns the offsets that the newest leader hides because a flipped bit has raised its checkpointed log start offset.
-    /// Without a flipped bit, `RecoveryKeepsPromised` reports such an offset.
-    pub(super) fn hidden_by_damaged_start(&self, at: PartitionIndex) -> Option<Range<i64>> {
-        let model = self.model(at)?;
-        let (_, leader) = model.newest()?;
-        let has_flip = model.evidence.as_ref()?.copies.fault(leader, FaultKind::Flipped).is_some();
-
-        let hidden = model.log_start..self.leader_log_start(at);
-        (has_flip && !hidden.is_empty()).then_some(hidden)
-    }
-
-    /// Closes the hidden records at a takeover, after which the followers adopt the damaged log start offset.
-    fn lose_below_damaged_start(&mut self, at: PartitionIndex) {
-        let Some(hidden) = self.hidden_by_damaged_start(at) else { return };
-
-        let (topic, partition) = self.history.name(at);
-        let names = self.names(at, hidden.clone());
-        let sign =
-            format!("the leader's log starts at {}, although nobody has deleted the message", hidden.end);
-        for entry in self.ledger.book_mut(at).entries.take(hidden) {
-            let view = self.view(&topic, partition);
-            for loss in self.losses(at, &entry, &names, &sign, |offset| view.corrupt_on_leader(offset)) {
-                loss.messages.iter().for_each(|(_, message)| self.history.set_expected(at, *message, false));
-                self.ledger.lose(at, loss);
-            }
-        }
     }
 
     fn on_drop(&mut self, at: PartitionIndex, offsets: Range<i64>, epochs: &[(i32, i64)]) {
@@ -281,65 +252,5 @@ impl Checkers {
     fn is_compacted(&self, at: PartitionIndex, loss: &Loss) -> bool {
         let compaction = self.history.compaction();
         loss.entry.offsets.clone().all(|offset| compaction.may_have_removed(at, offset))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use broker_core::event::Event;
-    use reports::ledger::{Balance, Unchecked};
-    use world::ProcId;
-
-    use super::*;
-    use crate::ExemptionKind;
-    use crate::ledger::{Writer, WriterKind};
-    use crate::replicas::fixtures::{lead, replay, replicated, tp};
-    use crate::suite::{LogState, Settlement};
-
-    /// Returns checkers that know of ten acknowledged records, the first two of which are deleted.
-    fn partly_deleted() -> (Checkers, PartitionIndex) {
-        let text = r#"{ "title": "Test", "cluster": { "brokers": 3 }, "steps": [{ "wait": "1s" }] }"#;
-        let file = scenario::parse("test.json".as_ref(), text.to_owned()).unwrap();
-        let mut checkers = Checkers::new(&file.variant(None).unwrap());
-        checkers.replicas = replay(&replicated());
-
-        let at = checkers.history.partition("t", 0);
-        let writer = Writer { process: "tool".into(), client: "tool".into(), kind: WriterKind::Tool };
-        checkers.ledger.register(ProcId(0), writer);
-        checkers.ledger.book_mut(at).count(ProcId(0), 10);
-        checkers.ledger.book_mut(at).entries.add(Entry::new(ProcId(0), -1, 0..10));
-
-        let deleted = Event::LogStartOffsetAdvanced { partition: tp(), from: 0, to: 2, expired: false };
-        checkers.on_log_start(1, &tp(), 2, false);
-        checkers.replicas.on_event(1, &deleted);
-        (checkers, at)
-    }
-
-    #[test]
-    fn records_below_a_damaged_log_start_offset_are_lost() {
-        let (mut checkers, at) = partly_deleted();
-        checkers.bit_flipped(2, "data/log-start-offset-checkpoint");
-        checkers.ledger.book_mut(at).topic.log_starts.insert(2, (6, Removal::Deletion));
-
-        checkers.replicas.on_event(2, &lead(1, 10, 10));
-        checkers.on_takeover(&tp());
-
-        let (_, _, Balance { removed, lost, .. }) = checkers.ledger.balances().next().unwrap();
-        assert_eq!((removed, lost), ([(Removal::Deletion, 2)].into(), 4));
-        let (_, loss) = &checkers.ledger.unreported[0];
-        assert_eq!(loss.exemption.as_ref().unwrap().kind, ExemptionKind::FlippedBit);
-    }
-
-    #[test]
-    fn hidden_records_are_not_checked_without_a_takeover() {
-        let (mut checkers, at) = partly_deleted();
-        checkers.bit_flipped(1, "data/log-start-offset-checkpoint");
-        checkers.ledger.book_mut(at).topic.log_starts.insert(1, (6, Removal::Deletion));
-
-        checkers
-            .settle(&Settlement { logs: [(at, LogState::NoLeader)].into(), ..Settlement::default() }, None);
-
-        let (_, _, balance) = checkers.ledger.balances().next().unwrap();
-        assert_eq!(balance.unchecked, [(Unchecked::NoLeader, 8)].into());
     }
 }
