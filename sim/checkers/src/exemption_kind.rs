@@ -44,7 +44,8 @@ exemption_kinds! {
     /// A restored disk may lack what its broker had written, and the replicas of its partitions may differ.
     StaleDisk = "a disk was replaced by a stale one",
     /// The replicas of that partition may differ. If the broker has led the partition, violations are allowed at
-    /// all offsets that it held when the bit flipped.
+    /// all offsets that it held when the bit flipped. If the bit has changed its topic id or log start offset, the broker
+    /// may also lose later messages.
     FlippedBit = "a bit flipped on a disk",
     /// The replicas in a log directory may lose their messages after an IO error has taken it offline.
     FailedDisk = "a disk failed",
