@@ -424,3 +424,55 @@ fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     assert_eq!(Vec::from_iter(breaches.iter().flatten()), [""; 0]);
     assert!(covered_losses.iter().sum::<usize>() >= 10, "{covered_losses:?}");
 }
+
+const DELETED: &str = "group billing: its offsets of orders-0 were deleted";
+const EXPIRED: &str = "group billing: its offsets of orders-0 expired (offsets.retention.minutes)";
+
+/// The slow link delays the commit of the tombstones until the new topic exists.
+const CREATE_AGAIN: &str = r#"
+    { "link": { "from": "broker-1", "to": ["broker-2", "broker-3"], "latency": "300ms" } },
+    { "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic orders" },
+    { "command": "kafka-topics --bootstrap-server broker-1:9092 --create --topic orders" },
+    { "wait": "5s" }"#;
+
+/// Returns the timeline's lines on removed offsets, after these steps have followed a group's last commit.
+fn removals_of_offsets(steps: &str) -> Vec<String> {
+    let file = behind_observer(&format!(
+        r#"{{
+            "cluster": {{ "brokers": 3, "config": {{
+                "offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 1000
+            }} }},
+            "topics": [{{ "name": "orders", "replication_factor": 3 }}],
+            "clients": {{
+                "shop": {{ "producer": {{ "topic": "orders", "count": 5 }} }},
+                "reader": {{ "consumer": {{
+                    "topics": ["orders"], "group": "billing", "config": {{ "auto.offset.reset": "earliest" }}
+                }} }}
+            }},
+            "steps": [{{ "wait": "10s" }}, {{ "stop": "reader" }}, {{ "wait": "1s" }}, {steps}]
+        }}"#
+    ));
+    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+
+    let lines = report.timeline.iter().map(|entry| entry.text.to_string());
+    lines.filter(|text| text.contains("its offsets")).collect()
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn offsets_of_a_topic_that_is_created_again_are_deleted_and_do_not_expire() {
+    assert_eq!(removals_of_offsets(CREATE_AGAIN), [DELETED]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn offsets_of_an_idle_group_expire() {
+    assert_eq!(removals_of_offsets(r#"{ "wait": "70s" }"#), [EXPIRED]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn offsets_of_the_new_topic_expire() {
+    let read_again = r#"{ "start": "reader" }, { "wait": "20s" }, { "stop": "reader" }, { "wait": "70s" }"#;
+    assert_eq!(removals_of_offsets(&format!("{CREATE_AGAIN}, {read_again}")), [DELETED, EXPIRED]);
+}

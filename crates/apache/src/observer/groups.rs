@@ -20,6 +20,7 @@ use world::SimTime;
 
 use super::Step;
 use super::log::{control_record, for_each_record};
+use super::offset_topics::OffsetTopics;
 use super::replica::Broker;
 
 const EMPTY: &str = "Empty";
@@ -53,23 +54,31 @@ struct Touched {
     has_group_record: bool,
     committed: Vec<TopicPartition>,
     removed: Vec<TopicPartition>,
+    /// True if one of the removed offsets belongs to a topic that has been deleted.
+    is_topic_deleted: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct Groups {
     shard: GroupShard,
     groups: BTreeMap<Arc<str>, Group>,
+    offset_topics: OffsetTopics,
 }
 
 impl Groups {
     /// Like Highwater's coordinator, this reports only the assignments of the groups that it finds.
     pub fn load(step: &mut Step<'_>, batches: &[Batch]) -> Groups {
-        let mut groups = Groups { shard: GroupShard::empty(), groups: BTreeMap::new() };
+        let mut groups = Groups {
+            shard: GroupShard::empty(),
+            groups: BTreeMap::new(),
+            offset_topics: OffsetTopics::default(),
+        };
+        let image = step.metadata.latest();
         let ids: BTreeSet<Arc<str>> =
-            batches.iter().flat_map(|batch| groups.replay(batch).into_keys()).collect();
+            batches.iter().flat_map(|batch| groups.replay(batch, &image).into_keys()).collect();
         let mut events = Vec::new();
         for id in ids {
-            groups.report_record(&id, &step.metadata.latest(), (step.now, Nanos::ZERO), &mut events);
+            groups.report_record(&id, &image, (step.now, Nanos::ZERO), &mut events);
         }
         step.events.extend(events.into_iter().filter(|event| matches!(event, Event::GroupAssigned { .. })));
         groups
@@ -87,7 +96,7 @@ impl Groups {
         }
     }
 
-    fn replay(&mut self, batch: &Batch) -> BTreeMap<Arc<str>, Touched> {
+    fn replay(&mut self, batch: &Batch, image: &MetadataImage) -> BTreeMap<Arc<str>, Touched> {
         let (header, mut touched) = (&batch.header, BTreeMap::<Arc<str>, Touched>::new());
         let (producer_id, producer_epoch, transactional) =
             (header.producer_id, header.producer_epoch, header.is_transactional());
@@ -107,15 +116,24 @@ impl Groups {
                     timestamp: record.timestamp,
                 };
                 self.shard.replay(&info, key, record.value);
-                let touched = touched.entry(group.into()).or_default();
+
+                let group: Arc<str> = group.into();
+                let touched = touched.entry(group.clone()).or_default();
                 match OffsetKey::read(key)
                     .and_then(Result::ok)
                     .map(|it| TopicPartition::new(&*it.topic, it.partition))
                 {
                     None => touched.has_group_record = true,
-                    Some(partition) if record.value.is_none() => touched.removed.push(partition),
-                    Some(partition) if !transactional => touched.committed.push(partition),
-                    Some(_) => {}
+                    Some(partition) if record.value.is_none() => {
+                        touched.is_topic_deleted |= self.offset_topics.remove(&group, &partition, image);
+                        touched.removed.push(partition);
+                    }
+                    Some(partition) if !transactional => {
+                        let stored = self.shard.offsets.newest(&group, &partition.topic, partition.partition);
+                        self.offset_topics.insert(&group, &partition, stored.map(|it| it.topic_id), image);
+                        touched.committed.push(partition);
+                    }
+                    Some(partition) => self.offset_topics.insert(&group, &partition, None, image),
                 }
             });
         }
@@ -127,7 +145,8 @@ impl Groups {
     pub fn commit(&mut self, step: &mut Step<'_>, broker: Broker<'_>, batch: &Batch) {
         let session_timeout =
             Nanos::from_millis(broker.config.static_number("group.consumer.session.timeout.ms") as u64);
-        for (id, Touched { has_group_record, committed, removed }) in self.replay(batch) {
+        for (id, touched) in self.replay(batch, broker.image) {
+            let Touched { has_group_record, committed, removed, is_topic_deleted } = touched;
             let group = self.groups.entry(id.clone()).or_default();
             let is_requested = !removed.is_empty() && std::mem::take(&mut group.is_deletion_requested);
             let is_deleted = has_group_record && (is_requested || group.is_deletion_requested);
@@ -147,8 +166,7 @@ impl Groups {
                 step.events.push(Event::OffsetsCommitted { group: id.clone(), offsets });
             }
             if !removed.is_empty() {
-                let expired =
-                    !is_requested && removed.iter().all(|at| broker.image.topics.id_of(&at.topic).is_some());
+                let expired = !is_requested && !is_topic_deleted;
                 step.events.push(Event::OffsetsRemoved { group: id, partitions: removed, expired });
             }
         }

@@ -20,6 +20,7 @@ mod groups;
 mod log;
 mod metadata;
 mod node;
+mod offset_topics;
 mod quorum;
 mod replica;
 mod voters;
