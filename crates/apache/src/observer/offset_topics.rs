@@ -17,8 +17,8 @@ pub struct OffsetTopics(BTreeMap<(Arc<str>, TopicPartition), Option<Uuid>>);
 impl OffsetTopics {
     /// Handles an offset's record, whose topic id is `stored`.
     ///
-    /// Records of transactions and of older releases have no id. The image then stands in, which is wrong only if the
-    /// topic was created again before this record was replayed.
+    /// Without a stored id, as for transactional commits and older releases, this falls back to the id in `image`.
+    /// That id is wrong if the topic was recreated before this record was replayed.
     pub fn insert(
         &mut self,
         group: &Arc<str>,
