@@ -57,7 +57,7 @@ fn assign(
         };
         let subscribed = if alike { all.clone() } else { Arc::new(some()) };
         let target = Arc::new(before.get(&id).cloned().unwrap_or_default());
-        (id, MemberSpec { topics: subscribed, target })
+        (id, MemberSpec { instance: None, topics: subscribed, target })
     };
     assignor.assign(&GroupSpec { members: members.map(member).collect(), partitions: topics })
 }

@@ -1,8 +1,8 @@
 //! The server-side assignors `uniform` and `range`, as pure functions.
 //!
 //! Follows Kafka's `UniformAssignor` and `RangeAssignor` (KIP-848). Both assign every partition to exactly
-//! one subscribed member, and prefer its current owner. `uniform` balances the partition count across all
-//! topics; `range` balances each topic, in ranges. Racks are ignored, as in Kafka 4.3.
+//! one subscribed member. `uniform` balances the partition count across all topics, and prefers a partition's
+//! current owner. `range` divides each topic anew into ranges. Racks are ignored, as in Kafka 4.3.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -29,6 +29,8 @@ impl Assignor {
 /// An assignor's input for one member.
 #[derive(Clone, Debug)]
 pub struct MemberSpec {
+    /// `group.instance.id`.
+    pub instance: Option<Arc<str>>,
     /// Subscribed topics that exist.
     pub topics: Arc<SortedSet<Uuid>>,
     /// The previous target assignment.
@@ -84,12 +86,8 @@ fn uniform_homogeneous(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions>
         group.unassigned().into_iter().filter(|(topic, _)| topics.contains(topic)).collect();
     let mut unfilled: Vec<(Arc<str>, usize)> = Vec::new();
     let mut targets: SortedMap<Arc<str>, Partitions> = SortedMap::new();
-    for (id, member) in &group.members {
-        let mut room = quota;
-        if extra > 0 {
-            room += 1;
-            extra -= 1;
-        }
+    for (index, (id, member)) in group.members.iter().enumerate() {
+        let mut room = quota + usize::from(extra > 0);
         let mut kept = Partitions::new();
         for (topic, partitions) in member.target.iter().filter(|(topic, _)| topics.contains(*topic)) {
             for partition in partitions.iter().filter(|p| group.exists(*topic, **p)) {
@@ -99,6 +97,16 @@ fn uniform_homogeneous(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions>
                 } else {
                     free.push((*topic, *partition));
                 }
+            }
+        }
+
+        // An extra partition stays with a member that has it already. Only the last members must take those that are left.
+        if extra > 0 {
+            let is_among_last = group.members.len() - index <= extra;
+            if room == 0 || is_among_last {
+                extra -= 1;
+            } else {
+                room -= 1;
             }
         }
         if room > 0 {
@@ -184,48 +192,28 @@ fn uniform_heterogeneous(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partition
     targets
 }
 
-/// Assigns each topic separately, so that its subscribers' partition counts differ by at most one.
+/// Divides each topic into consecutive ranges, whatever the members had before. So one member gets the same partitions
+/// of all topics that have equally many partitions and the same subscribers.
 fn range(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
+    // Static members come first, and in the order of their instance ids, which a restart does not change.
+    let mut members = Vec::from_iter(&group.members);
+    members.sort_by_key(|&(id, member)| (member.instance.is_none(), &member.instance, id));
+
     let mut targets: SortedMap<Arc<str>, Partitions> =
         group.members.keys().map(|id| (id.clone(), Partitions::new())).collect();
     for (topic, count) in group.partitions {
-        let subscribers: Vec<(&Arc<str>, &MemberSpec)> =
-            group.members.iter().filter(|(_, member)| member.topics.contains(topic)).collect();
-        if subscribers.is_empty() {
-            continue;
+        let subscribers = Vec::from_iter(members.iter().filter(|(_, member)| member.topics.contains(topic)));
+        let subscriber_count = subscribers.len() as i32;
+        let mut start = 0;
+        for (index, (id, _)) in (0..).zip(subscribers) {
+            let size = count / subscriber_count + i32::from(index < count % subscriber_count);
+            if size > 0 {
+                let target = targets.get_mut(*id).expect("every member has a target");
+                target.insert(*topic, (start..start + size).collect());
+            }
+            start += size;
         }
-        let quota = *count as usize / subscribers.len();
-        let mut extra = *count as usize % subscribers.len();
-        let mut kept: SortedSet<i32> = SortedSet::new();
-        let mut unfilled: Vec<(&Arc<str>, usize)> = Vec::new();
-        for (id, member) in subscribers {
-            let previous = member.target.get(topic);
-            let previous: Vec<i32> = previous.into_iter().flatten().copied().filter(|p| p < count).collect();
-            let mut keep = previous.len().min(quota);
-            if previous.len() > quota && extra > 0 {
-                extra -= 1;
-                keep += 1;
-            } else {
-                unfilled.push((id, quota - keep));
-            }
-            if keep > 0 {
-                kept.extend(&previous[..keep]);
-                let target = targets.get_mut(id).expect("every member has a target");
-                target.entry(*topic).or_default().extend(&previous[..keep]);
-            }
-        }
-        let mut free = (0..*count).filter(|p| !kept.contains(p));
-        for (id, mut room) in unfilled {
-            if extra > 0 {
-                extra -= 1;
-                room += 1;
-            }
-            if room > 0 {
-                let target = targets.get_mut(id).expect("every member has a target");
-                target.entry(*topic).or_default().extend(free.by_ref().take(room));
-            }
-        }
-        assert!(free.next().is_none(), "the subscribers' quotas must add up to all partitions");
+        assert!(subscriber_count == 0 || start == *count, "the ranges must cover all partitions");
     }
     targets
 }

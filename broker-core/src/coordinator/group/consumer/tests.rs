@@ -34,7 +34,7 @@ impl Group {
         let member = |(id, topics): (&Arc<str>, &SortedSet<Uuid>)| {
             let topics = topics.iter().filter(|topic| self.topics.contains_key(*topic)).copied().collect();
             let target = self.targets.get(id).cloned().unwrap_or_default();
-            (id.clone(), MemberSpec { topics: Arc::new(topics), target: Arc::new(target) })
+            (id.clone(), MemberSpec { instance: None, topics: Arc::new(topics), target: Arc::new(target) })
         };
         let members = self.members.iter().map(member).collect();
         self.targets = assignor.assign(&GroupSpec { members, partitions: &partitions });
@@ -182,6 +182,44 @@ fn uniform_moves_the_minimum_of_partitions() {
     group.assign(Assignor::Uniform);
     let last = group.owners();
     assert_eq!(after.iter().filter(|(at, owner)| last[*at] != **owner).count(), 15);
+}
+
+#[test]
+fn uniform_moves_no_partition_that_the_balance_lets_stay() {
+    for (partitions, members, moved) in [(1, 1, 0), (3, 3, 0), (3, 2, 1), (7, 3, 1), (7, 2, 2)] {
+        // The new member's id is the first or the last.
+        for new in ["a", "z"] {
+            let all: SortedSet<Uuid> = [topic(0)].into();
+            let members = (0..members).map(|n| (Arc::from(format!("m{n}")), all.clone())).collect();
+            let mut group =
+                Group { topics: [(topic(0), partitions)].into(), members, targets: SortedMap::new() };
+            group.assign(Assignor::Uniform);
+            let before = group.owners();
+
+            group.members.insert(Arc::from(new), all);
+            group.assign(Assignor::Uniform);
+            let after = group.owners();
+            assert_eq!(before.iter().filter(|(at, owner)| after[*at] != **owner).count(), moved, "{group:?}");
+        }
+    }
+}
+
+#[test]
+fn range_ignores_earlier_owners_and_begins_with_static_members() {
+    let partitions: SortedMap<Uuid, i32> = [(topic(0), 6), (topic(1), 6)].into();
+    let member = |id: &str, instance: Option<&str>, had: i32| {
+        let topics = Arc::new(partitions.keys().copied().collect());
+        let target = Arc::new([(topic(0), [had].into())].into());
+        (Arc::from(id), MemberSpec { instance: instance.map(Arc::from), topics, target })
+    };
+    let members =
+        [member("a", None, 0), member("b", Some("y"), 1), member("c", None, 2), member("d", Some("x"), 5)];
+
+    let targets = Assignor::Range.assign(&GroupSpec { members: members.into(), partitions: &partitions });
+    for (id, range) in [("d", 0..2), ("b", 2..4), ("a", 4..5), ("c", 5..6)] {
+        let expected: Partitions = partitions.keys().map(|topic| (*topic, range.clone().collect())).collect();
+        assert_eq!(targets[id], expected, "{id}");
+    }
 }
 
 fn owned(partitions: &[(i32, i32)]) -> Owned {

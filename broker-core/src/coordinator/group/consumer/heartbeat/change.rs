@@ -256,7 +256,8 @@ fn compute_targets<'m>(
                 topics
             }
         };
-        specs.insert(member.id.clone(), MemberSpec { topics, target: previous_target(member) });
+        let spec = MemberSpec { instance: member.instance.clone(), topics, target: previous_target(member) };
+        specs.insert(member.id.clone(), spec);
     }
     let targets = assignor.assign(&GroupSpec { members: specs, partitions: &partitions });
     for (member, target) in &targets {
