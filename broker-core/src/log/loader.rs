@@ -135,6 +135,8 @@ impl Log {
         log.checkpoint_truncated_epochs(disk, changed || epochs_changed);
         log.update_high_watermark(state.high_watermark);
         log.reload_producers(disk, codecs, unindexed)?;
+        // Kafka always starts from a snapshot at the log end. After a crash, its recovery has just written that.
+        log.producers.forget_older_batches();
         if log.config.mutants.has(Mutant::ProducerStateLost) {
             log.producers.clear(end.next_offset);
         }

@@ -524,6 +524,13 @@ impl ProducerStateManager {
         *self = ProducerStateManager { verifications, next_guard, mutants: self.mutants, ..other };
     }
 
+    /// Keeps only the last batch of each producer, as a snapshot does.
+    pub fn forget_older_batches(&mut self) {
+        for producer in self.by_id.values_mut() {
+            producer.batches.drain(..producer.batches.len().saturating_sub(1));
+        }
+    }
+
     /// Removes producers that have been idle for `producer.id.expiration.ms` and have no open transaction.
     /// Returns their ids.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) -> alloc::vec::Vec<i64> {

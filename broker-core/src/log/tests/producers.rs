@@ -83,6 +83,30 @@ fn the_state_follows_the_log_through_restarts_and_truncations() {
     }
 }
 
+/// This is Kafka's bug A52.
+#[test]
+fn after_any_restart_only_the_last_batch_is_a_known_duplicate() {
+    for (clean, high_watermark) in [(true, 3), (true, 0), (false, 3), (false, 0)] {
+        let mut fixture = Fixture::new(LogConfig::default());
+        for sequence in 0..3 {
+            fixture.append(1, &producer_batch(0, sequence, 1), 0).unwrap();
+        }
+        fixture.log.update_high_watermark(high_watermark);
+        if clean {
+            fixture.log.close(at_s(2), &mut fixture.disk, &StdCodecs).unwrap();
+        }
+
+        let (mut fixture, _) = fixture.reopen(clean);
+        let older = fixture.append(3, &producer_batch(0, 1, 1), 0).map(|_| ()).map_err(|error| error.code());
+        assert_eq!(
+            older,
+            Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
+            "clean {clean}, committed {high_watermark}"
+        );
+        assert_eq!(fixture.append(3, &producer_batch(0, 2, 1), 0).unwrap().base_offset, 2);
+    }
+}
+
 #[test]
 fn corrupt_snapshot_is_rebuilt_from_the_log() {
     let mut fixture = Fixture::new(small(500));
