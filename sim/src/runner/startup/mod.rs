@@ -1,6 +1,7 @@
 //! The phase before the first step: nodes start, topics are created, clients start.
 
 pub(super) mod dependencies;
+mod replica_logs;
 pub(super) mod topic_maker;
 
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::build;
 const MAX_TOPICS_NAMED: usize = 8;
 
 impl ScenarioRunner {
-    /// Starts the nodes, creates the topics, waits for their full ISR, and starts the clients.
+    /// Starts the nodes, creates the topics, waits until they are served, and starts the clients.
     pub async fn begin<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
         scenario.check_programs_allowed().map_err(RunFailure::expectation)?;
@@ -104,7 +105,7 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Waits for the brokers, creates the declared topics and waits for their full ISR.
+    /// Waits for the brokers, creates the declared topics and waits for their full ISR and their logs.
     async fn await_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let (deadline, inputs) = (env.now() + Nanos(E::STARTUP_TIMEOUT.0), ConditionInputs::metadata());
         let scenario = self.scenario.clone();
@@ -128,6 +129,9 @@ impl ScenarioRunner {
         env.create_topics(self, deadline).await?;
         if !env.advance(self, deadline, &inputs, |runner, _| runner.topics_have_full_isr())? {
             return timeout("the declared topics did not have their full ISR");
+        }
+        if scenario.distribution().is_some() {
+            self.await_replica_logs(env)?;
         }
         Ok(())
     }
