@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use reports::{Cause, Verdict};
+use reports::{Cause, CauseKind, Verdict};
 use scenario::Caveat;
 use scenario::origin::Item;
 
@@ -74,6 +74,16 @@ impl Finding {
             return false;
         };
         causes.iter().filter_map(|cause| cause.setting.as_ref()).any(|setting| setting.name == *own)
+    }
+
+    /// Returns true if this finding's weakness has had its effect in another subject's run.
+    fn shows_in(&self, audit: &Audit, run: &Run) -> bool {
+        // Not every fault's run tests the quorum itself. Then only the causes of an outage tell that it was down.
+        let waits_for_quorum = run.impact.causes.iter().any(|cause| cause.kind == CauseKind::NoQuorum);
+        let stops_quorum = self.runs.iter().any(|own| own.subject == Subject::Cluster)
+            && self.weakness().is_some_and(|weakness| weakness.explains(&audit.faults[run.fault]));
+
+        self.faults.contains(&run.fault) || (waits_for_quorum && stops_quorum)
     }
 
     fn new(judge: &StandingJudge<'_>, run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
@@ -208,7 +218,7 @@ impl Diagnosis {
                 let candidates =
                     needed.iter().filter_map(|subject| findings_of.get(subject)).flatten().copied();
                 candidates
-                    .filter(|index| self.findings[*index].faults.contains(&run.fault))
+                    .filter(|index| self.findings[*index].shows_in(judge.audit, run))
                     .min_by_key(|index| (is_set_aside(*index), *index))
             };
             // An accepted single voter must not excuse a topic that also fails when a broker dies.
