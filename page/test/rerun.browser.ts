@@ -9,7 +9,7 @@ import { buildFilm, KILLED } from "./film.ts";
 import { mockModule } from "./module.ts";
 import { assertSavedRunRepeats, closeSimulator, digest, openSimulator } from "./simulator.ts";
 
-const FIRST_LAB = "b3bd48246e192ca47726073c5010b97040";
+const FIRST_LAB = "b367cb60387e2d7cd46f588cf3a11193dc";
 
 let browser: Browser;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use sim::runner::{self, RunOptions};
 
 /// Digest of `highwater run stop-broker-1 --seed 7`.
-const PINNED: &str = "b3fd7cf757a786416b70d7f1ad7c15491e";
+const PINNED: &str = "b374ef0d21dc6f0df62e27687f62e37f08";
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]

@@ -48,6 +48,19 @@ fn a_producer_whose_leader_loses_power_waits_for_the_timer_that_expires_last() {
 }
 
 #[test]
+fn a_retry_backoff_above_its_maximum_is_not_what_a_producer_waits_for() {
+    // The request for a producer id would wait for the whole backoff, as in Java.
+    let config =
+        json!({ "enable.idempotence": false, "retry.backoff.ms": 30_000, "retry.backoff.max.ms": 15_000 });
+    let outage = longest_outage(json!({
+        "topics": [{ "name": "orders", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } }],
+        "clients": { "shop": { "producer": { "config": config } } },
+        "steps": [{ "wait": "2s" }, { "stop": "broker-2" }, { "wait": "1s" }, { "start": "broker-2" }, { "wait": "40s" }],
+    }));
+    assert_eq!(outage.seconds().round(), 15.0);
+}
+
+#[test]
 fn a_timer_that_was_far_from_expiring_is_not_named() {
     let outage = longest_outage(json!({
         "steps": [{ "wait": "2s" }, { "pause": "broker-2" }, { "wait": "2s" }, { "resume": "broker-2" }, { "wait": "2s" }],

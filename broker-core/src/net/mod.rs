@@ -26,6 +26,7 @@ use alloc::vec::Vec;
 use core::hash::{BuildHasherDefault, Hasher};
 
 use hashbrown::HashMap;
+use wire::backoff::Backoff;
 use wire::frame::{encode_any_response, encode_request, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
@@ -42,6 +43,7 @@ pub use call::{
 pub(crate) use call::{FetchCallKind, RaftApi};
 pub use token::{EnvelopeToken, RequestToken};
 
+use crate::Rng;
 use crate::config::NodeConfig;
 use crate::denial::DenialLog;
 use crate::event::Event;
@@ -136,6 +138,9 @@ pub enum Received {
     Nothing,
 }
 
+/// A stream of the node's generator, which itself draws from stream 0.
+const JITTER_STREAM: u64 = 1;
+
 /// The connections of a node.
 #[derive(Clone)]
 pub struct Net {
@@ -148,8 +153,9 @@ pub struct Net {
     active_controller: Option<i32>,
     node_id: i32,
     max_idle: Option<Nanos>,
-    setup_timeout: Nanos,
-    setup_timeout_max: Nanos,
+    setup_timeout: Backoff,
+    /// Draws the jitter of `setup_timeout`, which decides when each node returns after a long network partition.
+    jitter: Box<Rng>,
     /// Lower bound on the next request timeout, end of a backoff, or deadline of an authentication.
     calls_due: Option<Instant>,
     /// Lower bound on the next idle timeout.
@@ -165,7 +171,11 @@ pub struct Net {
 
 impl Net {
     /// Creates the state without any connections. Voter endpoints are taken from the configuration.
-    pub fn new(config: &NodeConfig) -> Net {
+    pub fn new(config: &NodeConfig, rng: &Rng) -> Net {
+        // With a stream of its own, the number of connections does not change the node's other random numbers.
+        let mut jitter = Box::new(rng.clone());
+        jitter.set_stream(JITTER_STREAM);
+
         let voters = config.quorum.voters.iter().map(|v| (v.id, &v.endpoint));
         // The active controller also sends requests to itself. With a dynamic quorum, nothing else provides
         // that endpoint.
@@ -183,8 +193,11 @@ impl Net {
             active_controller: None,
             node_id: config.node_id,
             max_idle: config.connections_max_idle,
-            setup_timeout: config.connection_setup_timeout,
-            setup_timeout_max: config.connection_setup_timeout_max,
+            setup_timeout: Backoff {
+                initial: config.connection_setup_timeout,
+                max: config.connection_setup_timeout_max,
+            },
+            jitter,
             calls_due: None,
             idle_due: None,
             quotas: ClientQuotas::new(config),
@@ -571,7 +584,7 @@ impl Net {
             Some(endpoint) => {
                 let conn = out.next_conn();
                 out.items.push(Output::Connect { conn, to: endpoint.clone() });
-                channel.on_connecting(now, conn, self.setup_timeout, self.setup_timeout_max);
+                channel.on_connecting(now, conn, self.setup_timeout, &mut self.jitter);
                 self.conns.insert(conn, Conn::Out(key.0, key.1));
             }
             // The endpoint is unknown. Failing immediately would make a caller that retries immediately spin,

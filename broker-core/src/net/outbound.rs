@@ -5,6 +5,7 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 
+use wire::backoff::Backoff;
 use wire::fast_path::fetch;
 use wire::frame::ResponseHeader;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos};
@@ -12,6 +13,7 @@ use wire::security::{ClientSession, Mechanism};
 use wire::{ApiKey, Reader, Rope};
 
 use super::{Call, CallOutcome, ConnClass};
+use crate::Rng;
 use crate::io::{Output, Outputs};
 
 /// Initial reconnect backoff.
@@ -52,10 +54,10 @@ pub(super) struct Channel {
     /// The `client.id` in this channel's requests.
     client_id: String,
     state: State,
-    /// Consecutive failed connection attempts.
-    failures: u32,
-    /// Consecutive connection attempts that timed out.
-    connect_timeouts: u32,
+    /// The number of backoffs since the last connection was established.
+    backoffs: u32,
+    /// Consecutive connection attempts that were refused or timed out.
+    failed_connects: u32,
     next_correlation_id: i32,
     /// Sent requests, in order.
     in_flight: VecDeque<PendingRequest>,
@@ -82,8 +84,8 @@ impl Channel {
                 }
             },
             state: State::Idle,
-            failures: 0,
-            connect_timeouts: 0,
+            backoffs: 0,
+            failed_connects: 0,
             next_correlation_id: 0,
             in_flight: VecDeque::new(),
             waiting: VecDeque::new(),
@@ -151,8 +153,14 @@ impl Channel {
     }
 
     /// Records the start of a connection attempt.
-    pub(super) fn on_connecting(&mut self, now: Instant, conn: ConnId, setup: Nanos, setup_max: Nanos) {
-        let timeout = Nanos(setup.0.saturating_mul(1 << self.connect_timeouts.min(16)).min(setup_max.0));
+    pub(super) fn on_connecting(
+        &mut self,
+        now: Instant,
+        conn: ConnId,
+        setup_timeout: Backoff,
+        rng: &mut Rng,
+    ) {
+        let timeout = setup_timeout.after(self.failed_connects, rng);
         self.last_active = now;
         self.state = State::Connecting { conn, connect_deadline: now + timeout };
     }
@@ -168,8 +176,8 @@ impl Channel {
     ) {
         assert_eq!(self.conn(), Some(conn));
         self.state = State::Connected { conn };
-        self.failures = 0;
-        self.connect_timeouts = 0;
+        self.backoffs = 0;
+        self.failed_connects = 0;
         self.last_active = now;
         if let Some(mechanism) = mechanism {
             let (session, frame) = ClientSession::start(mechanism, &self.client_id);
@@ -201,6 +209,9 @@ impl Channel {
         reason: ConnError,
         outcomes: &mut VecDeque<(Call, CallOutcome)>,
     ) {
+        if matches!(self.state, State::Connecting { .. }) {
+            self.failed_connects = self.failed_connects.saturating_add(1);
+        }
         self.fail_all(reason, outcomes);
         self.back_off(now);
     }
@@ -219,8 +230,9 @@ impl Channel {
         }
     }
 
-    /// Returns to the idle state without a backoff.
+    /// Returns to the idle state without a backoff. Kafka's next fetcher has a new client, and so the shortest timeout.
     pub(super) fn reset(&mut self, now: Instant) {
+        self.failed_connects = 0;
         self.last_active = now;
         self.state = State::Idle;
     }
@@ -230,7 +242,7 @@ impl Channel {
             // The fetcher has its own backoff (replica.fetch.backoff.ms).
             ConnClass::Fetcher => Nanos::ZERO,
             ConnClass::Raft => {
-                Nanos((RECONNECT_BACKOFF.0 << self.failures.min(8)).min(RECONNECT_BACKOFF_MAX.0))
+                Nanos((RECONNECT_BACKOFF.0 << self.backoffs.min(8)).min(RECONNECT_BACKOFF_MAX.0))
             }
             ConnClass::AlterPartition
             | ConnClass::Lifecycle
@@ -238,7 +250,7 @@ impl Channel {
             | ConnClass::Verification
             | ConnClass::Markers => RECONNECT_BACKOFF,
         };
-        self.failures += 1;
+        self.backoffs += 1;
         self.state = State::Backoff { until: now + wait };
     }
 
@@ -291,7 +303,6 @@ impl Channel {
         if let State::Connecting { connect_deadline, .. } = self.state
             && connect_deadline <= now
         {
-            self.connect_timeouts += 1;
             self.on_connection_lost(now, ConnError::TimedOut, outcomes);
             close = true;
         }

@@ -1,6 +1,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use rand_core::SeedableRng as _;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, EnvelopeRequest, EnvelopeResponse};
 use wire::sorted::SortedMap;
 
@@ -14,6 +15,10 @@ fn at(ms: u64) -> Now {
 }
 
 fn net() -> (Net, Outputs) {
+    net_of_seed(1)
+}
+
+fn net_of_seed(seed: u64) -> (Net, Outputs) {
     let given: SortedMap<String, String> = [
         ("process.roles", "broker"),
         ("node.id", "1"),
@@ -24,7 +29,7 @@ fn net() -> (Net, Outputs) {
     .iter()
     .map(|(k, v)| (k.to_string(), v.to_string()))
     .collect();
-    (Net::new(&NodeConfig::parse(&given).unwrap()), Outputs::new(100))
+    (Net::new(&NodeConfig::parse(&given).unwrap(), &Rng::seed_from_u64(seed)), Outputs::new(100))
 }
 
 /// Takes the pending outputs and returns them as text.
@@ -353,11 +358,56 @@ fn connection_attempt_times_out() {
     let minute = Nanos::from_secs(60);
     net.call(at(0), &mut out, Peer::Controller(101), &request, 0, minute, CALL);
     take_outputs(&mut out);
-    net.on_timer(at(9_999), &mut out);
+    net.on_timer(at(7_999), &mut out);
     assert_eq!(take_outputs(&mut out), Vec::<String>::new());
-    net.on_timer(at(10_000), &mut out);
+    net.on_timer(at(12_000), &mut out);
     assert_eq!(take_outputs(&mut out), ["close 101: a request timed out"]);
     assert_eq!(outcomes(&mut net), ["connection timed out"]);
+}
+
+/// Returns the timeout in milliseconds of the attempt to connect that follows `refusals` refused ones.
+fn setup_timeout_ms(seed: u64, refusals: u64) -> u64 {
+    let (mut net, mut out) = net_of_seed(seed);
+    let request = ApiVersionsRequest::default();
+    for attempt in 0..=refusals {
+        let now = at(attempt * SECOND);
+        net.call(now, &mut out, Peer::Controller(101), &request, 0, Nanos::from_secs(60), CALL);
+        if attempt < refusals {
+            net.on_closed(now, ConnId(101 + attempt), ConnError::Refused);
+        }
+    }
+    take_outputs(&mut out);
+
+    let has_ended = |ms: &u64| {
+        net.on_timer(at(refusals * SECOND + ms), &mut out);
+        !out.items.is_empty()
+    };
+    (0..60 * SECOND).step_by(10).find(has_ended).unwrap()
+}
+
+/// The ranges are those of Kafka's `ClusterConnectionStates`.
+#[test]
+fn the_setup_timeout_has_jitter_and_doubles_with_each_failed_attempt() {
+    for (refusals, least, most) in [(0, 8_000, 12_000), (1, 16_000, 24_000), (2, 24_000, 30_000)] {
+        let timeouts = Vec::from_iter((0..100).map(|seed| setup_timeout_ms(seed, refusals)));
+        let (low, high) = (*timeouts.iter().min().unwrap(), *timeouts.iter().max().unwrap());
+        assert!((least..least + SECOND).contains(&low), "{refusals} refusals: {low}");
+        assert!((most - SECOND..=most).contains(&high), "{refusals} refusals: {high}");
+    }
+}
+
+#[test]
+fn a_channel_that_was_given_up_begins_with_the_shortest_setup_timeout() {
+    let (mut net, mut out) = net();
+    let (peer, request) = (Peer::Controller(101), ApiVersionsRequest::default());
+    send_request(&mut net, &mut out, 0, peer);
+    net.on_closed(at(1), ConnId(101), ConnError::Refused);
+    net.disconnect(at(1), &mut out, peer, ConnClass::Lifecycle);
+
+    net.call(at(1), &mut out, peer, &request, 0, Nanos::from_secs(60), CALL);
+    take_outputs(&mut out);
+    net.on_timer(at(12_001), &mut out);
+    assert_eq!(take_outputs(&mut out), ["close 102: a request timed out"]);
 }
 
 #[test]

@@ -293,7 +293,7 @@ impl Node {
             others_due: now.mono,
             halted: false,
         };
-        let mut net = Net::new(&config);
+        let mut net = Net::new(&config, &rng);
         net.enable_sasl(&config.security, &mut rng);
         let deadline = core.deadline(&net);
         Ok(Node { net, config: Arc::new(config), codecs, rng, core, deadline })

@@ -8,7 +8,7 @@ extern crate alloc;
 mod counted;
 
 // The crate's scripted test cluster refers to these modules through `crate::`.
-use client::{Process, Rng, backoff, event, io};
+use client::{Process, Rng, event, io, random};
 use counted::{AllocationCount, consume, produce};
 
 const RECORDS: [u64; 3] = [1, 100, 10_000];

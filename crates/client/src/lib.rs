@@ -9,9 +9,9 @@
 extern crate alloc;
 
 // The modules are in layers: each imports only those above it.
-pub mod backoff;
 pub mod error;
 pub mod mutant;
+pub mod random;
 
 pub mod metadata;
 

@@ -6,7 +6,7 @@ extern crate alloc;
 mod counted;
 
 // The crate's scripted test cluster refers to these modules through `crate::`.
-use client::{Process, Rng, backoff, event, io};
+use client::{Process, Rng, event, io, random};
 use counted::{AllocationCount, consume, produce};
 
 /// Additional allocations allowed for buffers that double while growing from 100 to 10,000 records.

@@ -10,6 +10,7 @@ extern crate alloc;
 
 pub mod acl;
 pub mod api;
+pub mod backoff;
 pub mod batch;
 pub mod calendar;
 pub mod codec;

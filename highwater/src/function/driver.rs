@@ -112,7 +112,7 @@ impl SharedIo {
 
     pub fn add<M: Machine>(&self, create: impl FnOnce(client::Rng) -> M) -> Handle<M> {
         let mut io = self.lock();
-        let machine = Box::new(create(client::backoff::fork(&mut io.rng)));
+        let machine = Box::new(create(client::random::fork(&mut io.rng)));
         let id = io.next_machine;
         io.next_machine += 1;
         io.machines.insert(id, Entry { machine, waiters: Waiters::default(), timeout: None });

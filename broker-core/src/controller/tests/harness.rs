@@ -91,7 +91,7 @@ impl Cluster {
         let mut cluster = Cluster {
             controller: Controller::new(&config, Arc::from(CLUSTER_ID), Vec::new()),
             log: FakeLog { records: Vec::new(), first_offset: 1, is_leader: true },
-            net: Net::new(&config),
+            net: Net::new(&config, &Rng::seed_from_u64(7)),
             config,
             out: Outputs::new(0),
             now: Now { mono: Instant(0).plus_millis(1000), wall_ms: 1_700_000_000_000 },

@@ -65,7 +65,7 @@ struct Connection {
 impl Connection {
     fn open(changes: &[(&str, &str)]) -> Connection {
         let (config, now) = (config(changes).unwrap(), Now::default());
-        let mut net = Net::new(&config);
+        let mut net = Net::new(&config, &Rng::from_seed([1; 32]));
         net.enable_sasl(&config.security, &mut Rng::from_seed([1; 32]));
         net.on_accepted(now, CONN, Listener::Client(1), "10.0.0.7".into());
         net.require_sasl(now.mono, CONN, config.security.of(Listener::Client(1)).sasl.clone().unwrap());

@@ -123,7 +123,7 @@ fn group_heartbeat(scenario: &Scenario, client: &Client) -> f64 {
 }
 
 fn of_client(client: &Client, (name, default): Timer) -> f64 {
-    seconds(client.config.get(name), default)
+    seconds(client.given_setting(name), default)
 }
 
 /// Returns the longest period that any broker starts with.
@@ -132,9 +132,9 @@ fn of_brokers(scenario: &Scenario, (name, default): Timer) -> f64 {
         let brokers = cluster.nodes.iter().filter(|node| node.broker);
         brokers.map(move |node| node.config.get(name).or_else(|| cluster.config.get(name)))
     });
-    settings.map(|setting| seconds(setting, default)).fold(0.0, f64::max)
+    settings.map(|setting| seconds(setting.map(String::as_str), default)).fold(0.0, f64::max)
 }
 
-fn seconds(setting: Option<&String>, default_ms: f64) -> f64 {
+fn seconds(setting: Option<&str>, default_ms: f64) -> f64 {
     setting.and_then(|millis| millis.trim().parse().ok()).unwrap_or(default_ms) / 1000.0
 }

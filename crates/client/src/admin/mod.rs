@@ -38,13 +38,13 @@ use wire::timer::TimerSetting;
 use wire::{ApiKey, Request, Rope};
 
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::AdminConfig;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
 use crate::metadata::Metadata;
 use crate::net::{Completion, NetworkClient, SendOptions, min_deadline};
+use crate::random::fork;
 pub use fetch::{FetchedBatch, FetchedPartition, ReplicaFetch};
 pub use scram::{ScramChange, ScramInfo, ScramUser};
 pub use topics::DEFAULT_PAGE_SIZE;

@@ -23,12 +23,12 @@ use super::session::{
     Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings,
 };
 use crate::Rng;
-use crate::backoff::{below, fork};
 use crate::config::{ClientKind, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, StartAt, Subscription};
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
 use crate::net::min_deadline;
+use crate::random::{below, fork};
 
 const ABOUT: &str = "This tool helps to read data from Kafka topics and outputs it to standard output.";
 

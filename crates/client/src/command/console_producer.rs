@@ -15,13 +15,13 @@ use super::options::{Help, Options};
 use super::running::{self, startup_exit_code};
 use super::session::{Console, Exception, Terminal, ToolResult, construction_error, normalize_settings};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::{ClientKind, ProducerConfig, Settings};
 use crate::error::ClientError;
 use crate::event::SubmittedMessage;
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError};
+use crate::random::fork;
 
 const ABOUT: &str = "This tool helps to read data from standard input and publish it to Kafka.";
 

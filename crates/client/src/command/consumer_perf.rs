@@ -17,11 +17,11 @@ use super::printed::PrintedOffsets;
 use super::running::{self, startup_exit_code};
 use super::session::{Console, Exception, Terminal, ToolResult, construction_error, normalize_settings};
 use crate::Rng;
-use crate::backoff::{below, fork};
 use crate::config::{ClientKind, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, Subscription};
 use crate::io::{Input, Outputs};
 use crate::net::min_deadline;
+use crate::random::{below, fork};
 
 const ABOUT: &str = "This tool is used to verify the consumer performance.";
 

@@ -21,7 +21,6 @@ use super::session::{
 };
 use crate::Rng;
 use crate::admin::{Admin, NewTopic, TopicOptions, result_of};
-use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, ConsumerConfig, ProducerConfig, Settings};
 use crate::consumer::{Consumer, StartAt};
 use crate::event::{SubmittedMessage, TopicPartition};
@@ -29,6 +28,7 @@ use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer};
+use crate::random::fork;
 
 const ABOUT: &str =
     "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.";

@@ -12,11 +12,11 @@ use super::running::LongRunningTool;
 use super::session::{Console, Exception, Terminal};
 use super::{CommandSpec, TERMINATED, java};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::event::ClientEvent;
 use crate::io::{Input, Output, Outputs};
 use crate::mirror::{self, Level, Mirror, MirrorConfig, MirrorEvent, MirrorEventKind};
 use crate::mutant::Mutants;
+use crate::random::fork;
 
 const USAGE: &str = "connect-mirror-maker [-h] [--clusters CLUSTER [CLUSTER ...]]
                             mm2.properties";

@@ -22,11 +22,11 @@ use super::session::{
 use super::topic_filter::TopicFilter;
 use crate::Rng;
 use crate::admin::{Admin, AdminResult, CallId, FetchedBatch, FetchedPartition, ReplicaFetch};
-use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, Isolation, Settings};
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
 use crate::net::min_deadline;
+use crate::random::fork;
 
 const ABOUT: &str = "Validate that all replicas for a set of topics have the same data.";
 

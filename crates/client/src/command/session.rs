@@ -21,12 +21,12 @@ use super::java;
 use super::options::{Help, Options};
 use crate::Rng;
 use crate::admin::{Admin, AdminResult, CallId};
-use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, ConfigError, Settings, endpoint, setting};
 use crate::error::ClientError;
 use crate::io::{Input, Output, Outputs};
 use crate::net::NO_BOOTSTRAP;
 use crate::producer::Producer;
+use crate::random::fork;
 
 /// An admin tool reads only answers to its questions, so further input is dropped.
 const MAX_STDIN_BYTES: usize = 64 << 10;

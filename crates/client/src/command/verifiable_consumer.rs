@@ -21,12 +21,12 @@ use super::verifiable_producer::{
     IMPLICIT_COMMAND, StartupError, json_string, not_a_number, parse_tool_arguments, print_event, usage_error,
 };
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::{ClientKind, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, OffsetAndMetadata, Subscription};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::{Input, Output, Outputs};
+use crate::random::fork;
 
 const PROGRAM: &str = "verifiable-consumer";
 

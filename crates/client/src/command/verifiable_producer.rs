@@ -13,13 +13,13 @@ use super::arguments::{self, Arguments, ParseError, Parser, arg};
 use super::running;
 use super::session::{Console, Exception, Terminal, construction_error, normalize_settings};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::{ClientKind, ProducerConfig, Settings};
 use crate::event::SubmittedMessage;
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer, SendError, SendResult};
+use crate::random::fork;
 
 /// Maximum number of records created before time must advance.
 const BURST: u64 = 500;

@@ -99,6 +99,16 @@ pub fn setting(kind: ClientKind, name: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.name == name && setting.belongs_to(kind))
 }
 
+/// Returns the value that `given` has or implies for a setting, or `None` if the default applies.
+pub fn given_value<'a>(given: &'a Settings, name: &str) -> Option<&'a str> {
+    let value = match name {
+        // As in Java's clients, a reconnect backoff without a maximum is constant.
+        "reconnect.backoff.max.ms" => given.get(name).or_else(|| given.get("reconnect.backoff.ms")),
+        _ => given.get(name),
+    };
+    value.map(|value| value.trim())
+}
+
 /// Returns the names of all settings of this kind of client.
 pub fn names(kind: ClientKind) -> impl Iterator<Item = &'static str> {
     SETTINGS.iter().filter(move |setting| setting.belongs_to(kind)).map(|setting| setting.name)

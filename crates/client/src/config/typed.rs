@@ -5,10 +5,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Compression;
+use wire::backoff::Backoff;
 use wire::sans_io::Nanos;
 
-use super::{Assignor, ClientKind, ClientSecurity, ConfigError, Settings, check, setting};
-use crate::backoff::Backoff;
+use super::{Assignor, ClientKind, ClientSecurity, ConfigError, Settings, check, given_value, setting};
 use crate::metadata::MetadataSettings;
 use crate::mutant::Mutants;
 
@@ -28,7 +28,7 @@ impl<'a> Values<'a> {
 
     fn text(&self, name: &str) -> Option<&'a str> {
         let setting = setting(self.kind, name).expect("the table has every setting that is used");
-        self.given.get(name).map(|value| value.trim()).or(setting.default)
+        given_value(self.given, name).or(setting.default)
     }
 
     fn long(&self, name: &str) -> i64 {
@@ -587,6 +587,21 @@ mod tests {
 
     fn settings(pairs: &[(&str, &str)]) -> Settings {
         pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
+    }
+
+    #[test]
+    fn a_reconnect_backoff_without_a_maximum_is_constant() {
+        let (initial, max) = ("reconnect.backoff.ms", "reconnect.backoff.max.ms");
+        for (given, expected) in [
+            (&[][..], Backoff::from_millis(50, 1000)),
+            (&[(initial, "200")], Backoff::from_millis(200, 200)),
+            (&[(initial, "5000")], Backoff::from_millis(5000, 5000)),
+            (&[(max, "3000")], Backoff::from_millis(50, 3000)),
+            (&[(initial, "200"), (max, "1000")], Backoff::from_millis(200, 1000)),
+        ] {
+            let config = ProducerConfig::parse(&settings(given)).unwrap();
+            assert_eq!(config.common.reconnect_backoff, expected, "{given:?}");
+        }
     }
 
     #[test]

@@ -40,13 +40,13 @@ use wire::{Codecs, Uuid};
 
 use self::awaited::AwaitedLeaders;
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::{ConsumerConfig, Isolation};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, ResetReason, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::{Metadata, TopicIndex, TopicPattern};
 use crate::net::{NetworkClient, min_deadline};
+use crate::random::fork;
 use completed_fetch::CompletedFetch;
 use coordinator::Group;
 use coordinator::classic::Generation;

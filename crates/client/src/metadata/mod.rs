@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 
 use regex::bytes::{Regex, RegexBuilder};
 use wire::Uuid;
+use wire::backoff::Backoff;
 use wire::error::ErrorCode;
 use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use wire::messages::metadata_response::{MetadataResponse, MetadataResponsePartition, MetadataResponseTopic};
@@ -24,7 +25,6 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::timer::{Timer, TimerSetting};
 
 use crate::Rng;
-use crate::backoff::Backoff;
 
 /// First version of Metadata that can request topics by id.
 const FIRST_WITH_IDS: i16 = 12;

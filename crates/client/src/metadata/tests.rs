@@ -3,12 +3,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Uuid;
+use wire::backoff::Backoff;
 use wire::error::ErrorCode;
 use wire::messages::metadata_response::*;
 use wire::sans_io::{Endpoint, Instant, Nanos};
 
 use super::{Metadata, MetadataSettings};
-use crate::backoff::Backoff;
 use crate::testing::{ms, rng};
 
 fn metadata() -> Metadata {

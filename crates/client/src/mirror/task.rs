@@ -17,7 +17,6 @@ use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use super::{Level, MirrorEvent, MirrorEventKind};
 use crate::Rng;
 use crate::admin::{Admin, AdminResult, CallId};
-use crate::backoff::fork;
 use crate::config::mirror::{ClientConfigs, ClusterConfig, FlowConfig};
 use crate::config::{CommonConfig, ProducerConfig};
 use crate::consumer::Consumer;
@@ -26,6 +25,7 @@ use crate::event::ClientEvent;
 use crate::io::{Input, Output, Outputs};
 use crate::mutant::Mutants;
 use crate::producer::Producer;
+use crate::random::fork;
 
 /// The environment of a flow's tasks during one input.
 pub(super) struct Context<'a> {

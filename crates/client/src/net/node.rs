@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use wire::backoff::Backoff;
 use wire::error::ErrorCode;
 use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
@@ -13,7 +14,6 @@ use wire::timer::{Timer, TimerSetting};
 use wire::{ApiKey, DecodeError, Message, Reader, Rope, VersionRange};
 
 use crate::Rng;
-use crate::backoff::Backoff;
 use crate::io::{Output, Outputs};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

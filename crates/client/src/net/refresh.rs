@@ -14,10 +14,10 @@ use wire::{ApiKey, Rope};
 
 use super::node::{InFlight, RequestKind, State};
 use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
-use crate::backoff::below;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, WarningKind};
 use crate::io::Outputs;
+use crate::random::below;
 
 /// The errors of DescribeCluster that no retry can mend (`RequestUtils.isFatalException`).
 const FATAL_ERRORS: [ErrorCode; 3] = [

@@ -42,13 +42,13 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Now};
 
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::ProducerConfig;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, FailureOutcome, Receipt, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
+use crate::random::fork;
 use accumulator::{Accumulator, SlotIndex};
 pub(crate) use batch::SendMode;
 use idempotence::Idempotence;

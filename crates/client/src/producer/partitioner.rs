@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 
 use crate::Rng;
-use crate::backoff::below;
+use crate::random::below;
 
 /// Computes Kafka's 32-bit murmur2 hash.
 pub fn murmur2(bytes: &[u8]) -> i32 {

@@ -30,9 +30,9 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message, Reader, Rope, Uuid};
 
-use crate::backoff::below;
 use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
+use crate::random::below;
 use crate::{Process, Rng};
 pub use partition::Partition;
 

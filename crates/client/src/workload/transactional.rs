@@ -20,7 +20,6 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::polled::{epoch_starts, identify_record, message_header};
 use super::{Names, Poison, PoisonEffect, PoisonedRecord, transactional_config};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::config::{ConfigError, Settings};
 use crate::consumer::{Consumer, OffsetAndMetadata, Subscription};
 use crate::error::ClientError;
@@ -33,6 +32,7 @@ use crate::metadata::TopicIndex;
 use crate::mutant::Mutants;
 use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer, SendError};
+use crate::random::fork;
 
 /// Time that a poll waits for more records (`poll(Duration.ofMillis(200))`).
 const POLL_TIMEOUT: Nanos = Nanos::from_millis(200);

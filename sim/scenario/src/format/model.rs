@@ -252,6 +252,11 @@ pub struct Client {
 }
 
 impl Client {
+    /// Returns the value that `config` has or implies for a setting, or `None` if the default applies.
+    pub fn given_setting(&self, name: &str) -> Option<&str> {
+        client::config::given_value(&self.config, name)
+    }
+
     /// Returns the process names: the client's name, or `NAME.1`, `NAME.2`, … if it has several instances.
     pub fn processes(&self) -> Vec<String> {
         if self.instances == 1 {

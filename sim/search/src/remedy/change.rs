@@ -140,7 +140,7 @@ impl Scope {
                 own.or_else(|| scenario::node_config(scenario, node).remove(topic_key(name)?.server_synonym?))
             }
             Scope::Client(client) => {
-                scenario.clients.iter().find(|it| it.name == *client)?.config.get(name).cloned()
+                scenario.clients.iter().find(|it| it.name == *client)?.given_setting(name).map(str::to_owned)
             }
         };
         let mut nodes = Vec::from_iter(&scenario.cluster.nodes);

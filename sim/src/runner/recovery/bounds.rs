@@ -296,8 +296,7 @@ pub fn is_member(client: &Client, group: &str) -> bool {
 /// Returns a numeric setting of a client, or its default.
 pub fn client_setting(client: &Client, name: &str) -> u64 {
     let default = || SETTINGS.iter().find(|setting| setting.name == name)?.default;
-    let given = client.config.get(name).map(String::as_str);
-    given.or_else(default).map_or(0, number)
+    client.given_setting(name).or_else(default).map_or(0, number)
 }
 
 fn number(text: &str) -> u64 {

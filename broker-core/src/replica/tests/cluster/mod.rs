@@ -328,7 +328,7 @@ impl Cluster {
             config.log_dirs.iter().filter_map(|path| LogDir::open(path, &mut disk).ok()).collect();
         let mut manager = ReplicaManager::open(&config, dirs, self.clock(), &mut disk, &StdCodecs, &mut out);
         manager.set_broker_epoch(self.image.broker(id).unwrap().epoch);
-        let mut net = Net::new(&config);
+        let mut net = Net::new(&config, &Rng::seed_from_u64(id as u64));
         net.set_active_controller(Some(CONTROLLER));
         for other in self.image.brokers.keys() {
             net.set_endpoint(Peer::Broker(*other), Endpoint::new(format!("broker-{other}"), 9092));

@@ -11,7 +11,6 @@ use wire::{Codecs, ErrorCode};
 
 use super::{Arguments, Mode, UNREACHABLE, describe, json_string, startup_failure, unsupported};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::command::CommandSpec;
 use crate::command::printed::PrintedOffsets;
 use crate::command::running::LongRunningTool;
@@ -21,6 +20,7 @@ use crate::consumer::{Consumer, OffsetAndMetadata, StartAt, Subscription};
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
 use crate::net::min_deadline;
+use crate::random::fork;
 
 /// Where librdkafka's defaults differ from the Java client's. It commits only partitions from which it has
 /// consumed, which the Java client's automatic commit does not.

@@ -10,7 +10,6 @@ use wire::sans_io::{Instant, Now};
 
 use super::{Arguments, UNREACHABLE, describe, startup_failure, unsupported};
 use crate::Rng;
-use crate::backoff::fork;
 use crate::command::CommandSpec;
 use crate::command::running::LongRunningTool;
 use crate::command::session::{Console, Terminal, normalize_settings};
@@ -19,6 +18,7 @@ use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError};
+use crate::random::fork;
 
 /// Where librdkafka's defaults differ from the Java client's. It gives up on an unknown topic after 30 s.
 const DEFAULTS: [(&str, &str); 4] = [

@@ -10,7 +10,7 @@ use rand_core::SeedableRng as _;
 
 use super::*;
 use crate::Rng;
-use crate::backoff::below;
+use crate::random::below;
 
 const ALL: [Assignor; 4] =
     [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky, Assignor::CooperativeSticky];

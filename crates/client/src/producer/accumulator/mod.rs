@@ -16,6 +16,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use smallvec::SmallVec;
+use wire::backoff::Backoff;
 use wire::batch::BatchError;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
@@ -27,7 +28,6 @@ use super::batch::{Codec, CompressionRatio, ProducerBatch, Queue, SendMode};
 use super::partitioner::Sticky;
 use super::sequences::{ProducerIdAndEpoch, Sequences};
 use crate::Rng;
-use crate::backoff::Backoff;
 use crate::config::{Acks, ProducerConfig};
 use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::{Metadata, TopicIndex};

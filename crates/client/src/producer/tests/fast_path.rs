@@ -5,10 +5,10 @@ use alloc::format;
 use wire::sans_io::Now;
 
 use super::*;
-use crate::backoff::below;
 use crate::event::SubmittedMessage;
 use crate::io::Outputs;
 use crate::producer::{NewRecord, Producer};
+use crate::random::below;
 
 /// Creates a producer that has the metadata of its topic's three partitions.
 fn started(config: &[(&str, &str)]) -> Producer {

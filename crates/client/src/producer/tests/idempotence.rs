@@ -10,8 +10,8 @@ use wire::sans_io::Nanos;
 
 use super::{numbers, process, produce_script, spec};
 use crate::Process;
-use crate::backoff::below;
 use crate::event::{ClientEvent, FailureOutcome};
+use crate::random::below;
 use crate::testing::{FakeCluster, RequestAction, SeenRequest, ms, rng, settings};
 use crate::workload::{ProducerSpec, Rate};
 

@@ -30,7 +30,6 @@ use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message, Reader, Rope};
 
 use crate::Rng;
-use crate::backoff::below;
 use crate::config::ProducerConfig;
 use crate::consumer::{GroupMetadata, OffsetAndMetadata};
 use crate::error::ClientError;
@@ -38,6 +37,7 @@ use crate::event::{SubmittedMessage, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError, TransactionState};
+use crate::random::below;
 use crate::testing::{FakeCluster, Machine, RequestAction, TOPIC, bootstrap, ms, rng, settings};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,10 +24,10 @@ use wire::{ApiKey, ErrorCode};
 
 use super::*;
 use crate::Rng;
-use crate::backoff::below;
 use crate::config::ConsumerConfig;
 use crate::consumer::{Consumer, Subscription};
 use crate::io::{Input, Output, Outputs};
+use crate::random::below;
 use crate::testing::TOPIC_ID;
 
 const LATENCY: Nanos = Nanos::from_millis(2);
