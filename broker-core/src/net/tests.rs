@@ -390,7 +390,8 @@ fn setup_timeout_ms(seed: u64, refusals: u64) -> u64 {
 fn the_setup_timeout_has_jitter_and_doubles_with_each_failed_attempt() {
     for (refusals, least, most) in [(0, 8_000, 12_000), (1, 16_000, 24_000), (2, 24_000, 30_000)] {
         let timeouts = Vec::from_iter((0..100).map(|seed| setup_timeout_ms(seed, refusals)));
-        let (low, high) = (*timeouts.iter().min().unwrap(), *timeouts.iter().max().unwrap());
+        let low = *timeouts.iter().min().unwrap();
+        let high = *timeouts.iter().max().unwrap();
         assert!((least..least + SECOND).contains(&low), "{refusals} refusals: {low}");
         assert!((most - SECOND..=most).contains(&high), "{refusals} refusals: {high}");
     }
@@ -399,7 +400,8 @@ fn the_setup_timeout_has_jitter_and_doubles_with_each_failed_attempt() {
 #[test]
 fn a_channel_that_was_given_up_begins_with_the_shortest_setup_timeout() {
     let (mut net, mut out) = net();
-    let (peer, request) = (Peer::Controller(101), ApiVersionsRequest::default());
+    let peer = Peer::Controller(101);
+    let request = ApiVersionsRequest::default();
     send_request(&mut net, &mut out, 0, peer);
     net.on_closed(at(1), ConnId(101), ConnError::Refused);
     net.disconnect(at(1), &mut out, peer, ConnClass::Lifecycle);

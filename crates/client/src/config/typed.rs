@@ -591,7 +591,8 @@ mod tests {
 
     #[test]
     fn a_reconnect_backoff_without_a_maximum_is_constant() {
-        let (initial, max) = ("reconnect.backoff.ms", "reconnect.backoff.max.ms");
+        let initial = "reconnect.backoff.ms";
+        let max = "reconnect.backoff.max.ms";
         for (given, expected) in [
             (&[][..], Backoff::from_millis(50, 1000)),
             (&[(initial, "200")], Backoff::from_millis(200, 200)),

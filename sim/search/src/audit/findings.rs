@@ -78,7 +78,7 @@ impl Finding {
 
     /// Returns true if this finding's weakness has had its effect in another subject's run.
     fn shows_in(&self, audit: &Audit, run: &Run) -> bool {
-        // Not every fault's run tests the quorum itself. Then only the causes of an outage tell that it was down.
+        // Some runs, such as those of a power loss, do not check the quorum. So look for it in the outage's causes.
         let waits_for_quorum = run.impact.causes.iter().any(|cause| cause.kind == CauseKind::NoQuorum);
         let stops_quorum = self.runs.iter().any(|own| own.subject == Subject::Cluster)
             && self.weakness().is_some_and(|weakness| weakness.explains(&audit.faults[run.fault]));
