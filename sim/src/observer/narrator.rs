@@ -16,10 +16,11 @@ use wire::ErrorCode;
 pub fn node_event(event: &Event) -> Option<(String, Tone)> {
     let entry = |text: String, tone| Some((text, tone));
     match event {
-        Event::Started { clean } => entry(
-            format!("started after {} shutdown", if *clean { "a clean" } else { "an unclean" }),
-            Tone::Plain,
-        ),
+        Event::Started { clean: true } => entry("started after a clean shutdown".to_owned(), Tone::Plain),
+        // This does not prove a crash: a new disk has no marker, and a controller never writes one.
+        Event::Started { clean: false } => {
+            entry("started without a clean-shutdown marker".to_owned(), Tone::Plain)
+        }
         Event::RecoveryStarted { logs, bytes, duration_ms } => entry(
             format!(
                 "log recovery reads {} in {logs} log{}: unavailable for another {:.1} s",
