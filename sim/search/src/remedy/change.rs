@@ -166,6 +166,15 @@ impl Change {
     /// Adds the changes of those companions that do not fit the new value.
     pub(super) fn with(self, companions: &[Companion], scenario: &Scenario) -> Vec<Change> {
         let Change::Set { scope, value: Some(value), .. } = &self else { return vec![self] };
+        if companions.is_empty() {
+            return vec![self];
+        }
+
+        // A companion that is not set may follow the new value, as reconnect.backoff.max.ms does.
+        let mut changed = scenario.clone();
+        self.apply(&mut changed);
+        let scenario = &changed;
+
         let share = |percent: u64| Some(value.parse::<u64>().ok()? * percent / 100);
         let is_set = |name: &str| {
             scenario
@@ -376,4 +385,28 @@ fn edit_step(steps: &mut [Step], path: &[usize], edit: StepEdit) -> Option<Strin
         StepEdit::AwaitIsr => "a roll that waits for the ISR".to_owned(),
         StepEdit::Throttle(rate) => format!("--throttle {rate}"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_maximum_that_follows_the_reconnect_backoff_is_left_alone() {
+        let text = r#"{ "title": "t", "cluster": { "brokers": 1 }, "topics": [{ "name": "t" }], "steps": [],
+            "clients": {
+                "lone": { "producer": { "topic": "t", "config": { "reconnect.backoff.ms": 5000 } } },
+                "both": { "producer": { "topic": "t",
+                    "config": { "reconnect.backoff.ms": 5000, "reconnect.backoff.max.ms": 9000 } } } } }"#;
+        let file = scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
+        let scenario = file.with_overrides(None, &[]).unwrap();
+
+        for (client, maximum) in [("lone", None), ("both", Some(1000))] {
+            let scope = Scope::Client(client.to_owned());
+            let change = scope.set("reconnect.backoff.ms", 50);
+            let changes = change.clone().with(change.row().unwrap().companions, &scenario);
+            let companion = maximum.map(|maximum| scope.set("reconnect.backoff.max.ms", maximum));
+            assert_eq!(changes[1..], *companion.as_slice(), "{client}");
+        }
+    }
 }
