@@ -12,7 +12,7 @@ use crate::audit::changes::{Changed, topic_of};
 use crate::audit::edits::{self, Edit, Origins};
 use crate::audit::faults::Fault;
 use crate::audit::plan::Audit;
-use crate::audit::results::{Impact, Results, Run, Subject, worst};
+use crate::audit::results::{Effect, Impact, Results, Run, Subject, worst};
 use crate::audit::settings::DEFAULT_REPLICAS;
 use crate::audit::standing::{JudgedCaveat, Standing, StandingJudge};
 use crate::audit::weakness::{Examiner, Repair, Weakness};
@@ -82,8 +82,10 @@ impl Finding {
         let waits_for_quorum = run.impact.causes.iter().any(|cause| cause.kind == CauseKind::NoQuorum);
         let stops_quorum = self.runs.iter().any(|own| own.subject == Subject::Cluster)
             && self.weakness().is_some_and(|weakness| weakness.explains(&audit.faults[run.fault]));
+        // Waiting loses no message, so a loss has another cause.
+        let has_lost = run.impact.effect() == Effect::Loss;
 
-        self.faults.contains(&run.fault) || (waits_for_quorum && stops_quorum)
+        self.faults.contains(&run.fault) || (waits_for_quorum && stops_quorum && !has_lost)
     }
 
     fn new(judge: &StandingJudge<'_>, run: Run, faults: BTreeSet<usize>, repair: Option<Repair>) -> Finding {
