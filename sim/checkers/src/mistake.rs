@@ -41,6 +41,8 @@ pub enum Mistake {
     RetryWithoutIdempotence,
     /// The application itself sent a record again whose outcome it did not know.
     SentAgain,
+    /// A leader refused the retry of a batch that it had, and the idempotent producer wrote it again in a new epoch.
+    RetryRefused,
     /// An idempotent producer gave two different batches one sequence number, so the second was never appended.
     SequenceReused,
     CommitOneShort,
@@ -145,6 +147,9 @@ impl Mistake {
             Mistake::RetryWithoutIdempotence => "Set enable.idempotence=true.",
             Mistake::SentAgain => {
                 "A send without an acknowledgement may have succeeded: leave retries to an idempotent producer."
+            }
+            Mistake::RetryRefused => {
+                "Use transactions. If the leader had restarted, this is Kafka's bug A52, which max.in.flight.requests.per.connection=1 avoids too."
             }
             Mistake::SequenceReused => {
                 "Try another version of the library, and report this run to its authors."

@@ -114,6 +114,7 @@ pub(crate) fn mistake(mistake: Mistake) -> Option<&'static str> {
         Mistake::ReadUncommitted => "reads with read_uncommitted",
         Mistake::RetryWithoutIdempotence => "retried a send without idempotence",
         Mistake::SentAgain => "sent a record again as a new one",
+        Mistake::RetryRefused => "wrote a record again after its retry was refused",
         Mistake::SequenceReused => "reused a sequence number",
         Mistake::CommitOneShort => "committed an offset that is one too low",
         Mistake::FormerOwner => "kept working on a revoked partition",

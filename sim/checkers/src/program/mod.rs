@@ -35,6 +35,7 @@ pub mod outside;
 mod progress;
 mod reactions;
 mod reads;
+mod resends;
 mod response_ids;
 mod routes;
 mod sequences;
@@ -103,6 +104,11 @@ pub trait ClusterEvidence {
 
     /// Returns why the cluster may have lost the offsets that a group had committed by the time `since`.
     fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption>;
+
+    /// Like [`ClusterEvidence::offsets_loss`] for the start of `span`, but only for a loss before its end.
+    fn offsets_loss_during(&self, _group: &str, _span: Range<SimTime>) -> Option<Exemption> {
+        None
+    }
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice.
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption>;

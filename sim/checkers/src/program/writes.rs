@@ -197,11 +197,10 @@ impl<'a> Case<'a> {
             Anomaly::Repeated([(first, one), (again, other)]) => {
                 let headline = format!("{label} is in {partition} twice, at offsets {one} and {other}.");
                 let explanation = match attempt.sequence {
-                    Some(_) if attempt.sequence != self.attempt(again).sequence => {
-                        Mistake::SentAgain.because(self.retry_facts(first, again, "it"))
+                    Some((producer_id, ..)) if attempt.sequence == self.attempt(again).sequence => {
+                        self.explain_appended_again(attempt, producer_id)
                     }
-                    Some((producer_id, ..)) => self.explain_appended_again(attempt, producer_id),
-                    None => Mistake::RetryWithoutIdempotence.because(self.retry_facts(first, again, "it")),
+                    _ => self.explain_second_copy(first, again, "it"),
                 };
                 (headline, explanation)
             }

@@ -2,6 +2,7 @@
 //! of programs for those of simulated producers.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use scenario::{ClientKind, Scenario};
 use wire::TopicPartition;
@@ -121,6 +122,10 @@ impl ClusterEvidence for FinalEvidence<'_> {
 
     fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption> {
         self.checkers.offsets_lost_since(group, since)
+    }
+
+    fn offsets_loss_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
+        self.checkers.offsets_lost_during(group, span)
     }
 
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption> {

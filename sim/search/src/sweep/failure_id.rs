@@ -164,10 +164,15 @@ pub fn mistake_name(detail: &Detail) -> Option<String> {
     Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
 }
 
+/// Each pair has a mistake that users' files can name, and one that was split off from it later.
+const SPLIT_MISTAKES: [(&str, &str); 2] = [("failure-ignored", "parked"), ("sent-again", "retry-refused")];
+
 /// Returns true if the mistake in a user's file stands for the one that a run has found. A file without a mistake stands
 /// for any, and a name also stands for those that were split off from it.
 pub fn covers_mistake(stored: Option<&str>, found: Option<&str>) -> bool {
-    stored.is_none() || stored == found || (stored, found) == (Some("failure-ignored"), Some("parked"))
+    stored.is_none()
+        || stored == found
+        || stored.zip(found).is_some_and(|pair| SPLIT_MISTAKES.contains(&pair))
 }
 
 /// Completes "The run failed with".
@@ -228,8 +233,10 @@ mod tests {
 
     #[test]
     fn a_stored_mistake_covers_one_that_was_split_off() {
-        assert!(loss(None, Some("failure-ignored")).is_among(&[loss(None, Some("parked"))]));
-        assert!(!loss(None, Some("parked")).is_among(&[loss(None, Some("failure-ignored"))]));
+        for (old, new) in [("failure-ignored", "parked"), ("sent-again", "retry-refused")] {
+            assert!(loss(None, Some(old)).is_among(&[loss(None, Some(new))]));
+            assert!(!loss(None, Some(new)).is_among(&[loss(None, Some(old))]));
+        }
     }
 
     #[test]

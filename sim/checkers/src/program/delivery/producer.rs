@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use scenario::program::Delivery;
 
-use super::{Judgement, Trace};
+use super::repeated::explain_surplus;
+use super::{Judgement, Outcome, Trace};
 use crate::Checker;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
@@ -158,7 +159,10 @@ impl Case<'_> {
     }
 
     pub(super) fn explain_copies(&self, trace: &Trace) -> Explanation {
-        let (first, second) = (&trace.results[0], &trace.results[1]);
+        explain_surplus(trace, 1, |open| (0, self.explain_copy(trace, open[0], open[1])))
+    }
+
+    fn explain_copy(&self, trace: &Trace, first: &Outcome, second: &Outcome) -> Explanation {
         self.explain_resend(first, second, &[]).or_else(|| self.explain_relayed_twice(trace)).unwrap_or_else(
             || {
                 let facts = first.act.zip(second.act).map(|(one, other)| {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use reports::plain::counted;
+
 use super::results::Assessment;
 use super::{Input, Judgement, Medium, Outcome, Results, Trace, Traces};
 use crate::Checker;
@@ -12,6 +14,33 @@ use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::journal::{Act, Answer, Commit, PartitionId};
 use crate::program::writes::has_failed;
+
+/// Explains the results beyond the `intended` ones. The surplus is exempt only if each of its results is.
+///
+/// `explain` explains one repetition among the given results, and returns the index of the earlier result too.
+pub(super) fn explain_surplus(
+    trace: &Trace,
+    intended: usize,
+    explain: impl Fn(&[&Outcome]) -> (usize, Explanation),
+) -> Explanation {
+    let mut open: Vec<&Outcome> = trace.results.iter().collect();
+    let (repeated, first) = explain(&open);
+    if first.exemption.is_none() {
+        return first;
+    }
+
+    open.remove(repeated);
+    while open.len() > intended {
+        let (repeated, mut later) = explain(&open);
+        if later.exemption.is_none() {
+            let allowed = counted((trace.results.len() - open.len()) as u64, "repetition");
+            later.facts = format!("Kafka allows {allowed}, but not the next one. {}", later.facts);
+            return later;
+        }
+        open.remove(repeated);
+    }
+    first
+}
 
 impl<'a> Case<'a> {
     /// Reports the results that were made from aborted records, and adds their messages to `found`.
@@ -107,25 +136,29 @@ impl<'a> Case<'a> {
         for input in inputs {
             let assessment = results.assess(input.message, input.copies as u64);
             let name = || self.names.format(input.message);
-            let exceeded = (0..assessment.allowed.len())
-                .find(|sink| assessment.traces[*sink].count > assessment.allowed[*sink]);
-            let (headline, explanation) = if let Some(sink) = exceeded {
-                let (trace, intended) =
-                    (&assessment.traces[sink], assessment.allowed[sink] / input.copies as u64);
+            let worst = assessment.worst_surplus(|sink| {
+                let trace = &assessment.traces[sink];
+                let intended = assessment.allowed[sink] / input.copies as u64;
                 let amount = results.places[sink].amount(trace.count);
                 let headline = match intended {
                     1 if trace.medium.is_own_act() => self.repeated_headline(&name(), "results", trace),
                     1 => format!("{} has {amount}, {}.", name(), self.first_two(trace)),
                     _ => format!("{} has {amount} instead of {intended}.", name()),
                 };
-                (headline, self.explain_repeated(input, trace, intended, is_one_short))
+                let explain =
+                    |open: &[&Outcome]| self.explain_repeated(input, trace, open, intended, is_one_short);
+                (headline, explain_surplus(trace, intended as usize, explain))
+            });
+
+            let (headline, explanation) = if let Some(worst) = worst {
+                worst
             } else if let Some(sinks) = self.exclusive_sinks(input, &assessment) {
                 judgement.duplicates += 1;
                 let [one, other] =
                     sinks.map(|sink| results.places[sink].amount(assessment.traces[sink].count));
                 (
                     format!("{} has both {one} and {other}, which are alternatives.", name()),
-                    self.explain_by_fetches(input),
+                    self.explain_by_fetches(input, 0),
                 )
             } else {
                 continue;
@@ -151,38 +184,61 @@ impl<'a> Case<'a> {
             .find(|pair| !is_expected(pair))
     }
 
-    /// Explains why an input has more than the `intended` number of results in one place.
+    /// Explains why the `open` results of an input in one place are more than the `intended` ones. Returns the index of
+    /// the result that was repeated too.
     fn explain_repeated(
         &self,
         input: &Input<'_>,
         trace: &Trace,
+        open: &[&Outcome],
         intended: u64,
         is_one_short: bool,
-    ) -> Explanation {
+    ) -> (usize, Explanation) {
         if input.copies > 1 {
-            return Mistake::Unknown
-                .because(format!("It is in {} only {} times.", input.partition.topic, input.copies));
+            let facts = format!("It is in {} only {} times.", input.partition.topic, input.copies);
+            return (0, Mistake::Unknown.because(facts));
         }
-        let all = &trace.results;
-        let (first, second) = (&all[0], &all[(intended as usize).min(all.len() - 1)]);
+        let first = open[0];
+        let second = open[(intended as usize).min(open.len() - 1)];
         let Some((one, other)) = first.act.zip(second.act) else {
-            return self.explain_relayed_twice(trace).unwrap_or_else(|| self.explain_by_fetches(input));
+            // Each lost commit accounts for as many results as are intended.
+            let used_losses = (trace.results.len() - open.len()) / intended.max(1) as usize;
+            let by_fetches = || self.explain_by_fetches(input, self.next_fetch(input, used_losses));
+            return (0, self.explain_relayed_twice(trace).unwrap_or_else(by_fetches));
         };
-        let resend = |(index, one): (usize, &Outcome)| {
-            let other = all[index + 1..]
+
+        let resend = |(index, one): (usize, &&Outcome)| {
+            let other = open[index + 1..]
                 .iter()
                 .find(|other| intended == 1 || other.fingerprint == one.fingerprint)?;
-            self.explain_resend(one, other, self.fetches(input))
+            Some((index, self.explain_resend(one, other, self.fetches(input))?))
         };
-        (all.iter().enumerate().take(intended as usize).find_map(resend))
-            .or_else(|| self.explain_former_owner(input, one, trace.medium))
+        if let Some(resent) = open.iter().enumerate().take(intended as usize).find_map(resend) {
+            return resent;
+        }
+
+        let explanation = (self.explain_former_owner(input, one, trace.medium))
             .or_else(|| self.explain_former_owner(input, other, trace.medium))
             .unwrap_or_else(|| {
                 let mut explanation =
                     self.explain_refetch(input, first, (one, other), is_one_short, trace.medium);
                 explanation.facts += &self.dependency_facts(one.run, one.at, other.at);
                 explanation
-            })
+            });
+        (0, explanation)
+    }
+
+    /// Returns the index of the fetch that must explain a repetition, when `used_losses` lost commits have explained the
+    /// earlier ones. A fetch need not have a result, so this looks for a further loss first.
+    fn next_fetch(&self, input: &Input<'_>, used_losses: usize) -> usize {
+        if used_losses == 0 {
+            return 0;
+        }
+        let fetches = self.fetches(input);
+        let losses: Vec<usize> = (0..fetches.len())
+            .filter(|index| self.lost_commit(input, &fetches[*index..]).is_some())
+            .collect();
+        losses.get(used_losses).copied().unwrap_or_else(|| losses.last().map_or(0, |last| last + 1))
     }
 
     pub(super) fn explain_relayed_twice(&self, trace: &Trace) -> Option<Explanation> {
@@ -198,17 +254,19 @@ impl<'a> Case<'a> {
         )))
     }
 
-    /// Explains repeated results of which it is not known which run made them.
-    fn explain_by_fetches(&self, input: &Input<'_>) -> Explanation {
-        let Some(&fetch) = self.fetches(input).first() else {
+    /// Explains repeated results of which it is not known which run made them, without the `skipped` first fetches.
+    fn explain_by_fetches(&self, input: &Input<'_>, skipped: usize) -> Explanation {
+        let fetches = self.fetches(input).get(skipped..).unwrap_or_default();
+        let Some(&fetch) = fetches.first() else {
             return Mistake::Unknown.because(String::new());
         };
         let (who, fetched) = (self.who(fetch.run), self.time(fetch.at));
-        let Some(&again) = self.fetches(input).get(1) else {
+        let Some(&again) = fetches.get(1) else {
             let until = self.commit_beyond(input).map(|commit| commit.act.at);
             let incidents = self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, until));
+            let when = if skipped == 0 { "once" } else { "for the last time" };
             return Mistake::Unknown
-                .because(format!("{who} fetched the input once, at {fetched}.{incidents}"));
+                .because(format!("{who} fetched the input {when}, at {fetched}.{incidents}"));
         };
         let mistake = if self.commit_between(input, fetch, again).is_some() {
             Mistake::Unknown
@@ -222,12 +280,12 @@ impl<'a> Case<'a> {
             self.who(again.run),
             self.time(again.at)
         );
-        mistake.because(facts).allowed_by(self.lost_commit(input))
+        mistake.because(facts).allowed_by(self.lost_commit(input, fetches))
     }
 
-    /// Returns why the cluster may have lost the commit that preceded the second fetch of an input.
-    pub(super) fn lost_commit(&self, input: &Input<'_>) -> Option<Exemption> {
-        let [fetch, again, ..] = *self.fetches(input) else { return None };
+    /// Returns why the cluster may have lost the commit that preceded the second of these fetches of an input.
+    pub(super) fn lost_commit(&self, input: &Input<'_>, fetches: &[Act]) -> Option<Exemption> {
+        let [fetch, again, ..] = *fetches else { return None };
         let commit = self.commit_between(input, fetch, again)?;
         self.cluster.offsets_loss(&commit.group, commit.act.at.time)
     }
@@ -312,9 +370,7 @@ impl<'a> Case<'a> {
         if !is_same_record && fetches.iter().any(|fetch| one.act.at < fetch.at && fetch.at < other.act.at) {
             return None;
         }
-        let mistake =
-            if other.sequence.is_none() { Mistake::RetryWithoutIdempotence } else { Mistake::SentAgain };
-        Some(mistake.because(self.retry_facts(first, second, "the record")))
+        Some(self.explain_second_copy(first, second, "the record"))
     }
 
     /// Returns the last fetch of an input by the run of `act` before it.
@@ -356,7 +412,7 @@ impl<'a> Case<'a> {
         }
         // No transaction can include an acknowledgement, so only an idempotent handler helps.
         if self.share_record(input).is_some() {
-            return self.explain_by_fetches(input);
+            return self.explain_by_fetches(input, 0);
         }
         let (who, index) = (self.who(one.run), input.index);
         let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
@@ -381,6 +437,12 @@ impl<'a> Case<'a> {
             return mistake.because(facts).allowed_by(loss);
         }
         if let Some((back, beyond)) = last.zip(earlier.rfind(|commit| commit.offset > input.offset)) {
+            // After a loss between the two commits, a correct program works its way up to this input again.
+            let between = beyond.act.at.time..back.act.at.time;
+            if let Some(loss) = self.cluster.offsets_loss_during(&beyond.group, between) {
+                let facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
+                return Mistake::Cluster.because(facts).allowed_by(Some(loss));
+            }
             return Mistake::CommitWentBack.because(format!(
                 "The input is at offset {}. {} {}, although offset {} was committed already. {refetched}.",
                 input.offset,

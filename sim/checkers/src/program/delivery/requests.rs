@@ -214,9 +214,22 @@ impl<'a> Case<'a> {
         findings: &mut Vec<ProgramFinding>,
     ) {
         let Handled { message, request, ref assessment } = *handled;
-        let sink = (0..assessment.allowed.len())
-            .find(|sink| assessment.traces[*sink].count > assessment.allowed[*sink]);
-        let sink = sink.expect("a surplus is in a sink");
+        let worst = assessment.worst_surplus(|sink| self.explain_repeated_request(handled, results, sink));
+        let (headline, explanation) = worst.expect("a surplus is in a sink");
+
+        let finding = explanation.finding(Checker::DuplicateResult, self.subject(), &headline);
+        ProgramFinding { count: assessment.surplus, ..finding }
+            .add_with(findings, &|| self.request_handling(message, request, assessment));
+    }
+
+    /// Returns the headline and the explanation of a request's surplus in one sink.
+    fn explain_repeated_request(
+        &self,
+        handled: &Handled<'_>,
+        results: &Results<'_>,
+        sink: usize,
+    ) -> (String, Explanation) {
+        let Handled { message, request, ref assessment } = *handled;
         let (trace, allowed) = (&assessment.traces[sink], assessment.allowed[sink]);
         let mut headline = format!(
             "{} has {} instead of {allowed}, although it was requested once. {}.",
@@ -234,9 +247,7 @@ impl<'a> Case<'a> {
                 trace.results.iter().filter_map(|result| result.at).fold(request.last_act().at, Ord::max);
             explanation.facts += &self.dependency_facts(request.sent.run, request.sent.at, until);
         }
-        let finding = explanation.finding(Checker::DuplicateResult, self.subject(), &headline);
-        ProgramFinding { count: assessment.surplus, ..finding }
-            .add_with(findings, &|| self.request_handling(message, request, assessment));
+        (headline, explanation)
     }
 
     /// Returns the last request that has ended.

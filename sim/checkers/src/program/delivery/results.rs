@@ -9,7 +9,7 @@ use scenario::program::{Counts, Delivery, Sink};
 use super::traces::Medium;
 use super::{Judgement, Trace, Traces};
 use crate::history::Message;
-use crate::program::case::Case;
+use crate::program::case::{Case, Explanation};
 use crate::program::journal::{Answer, Stamp};
 use crate::program::log::SendId;
 use crate::program::needs::{meets, writes_results_of};
@@ -57,6 +57,16 @@ impl Assessment {
     /// Returns the sinks that have too few results.
     pub fn lacking(&self) -> impl Iterator<Item = usize> + Clone {
         (0..self.needed.len()).filter(|sink| self.found[*sink] < self.needed[*sink])
+    }
+
+    /// Explains the sinks that have too many results, and returns the headline and explanation of one. It is exempt only
+    /// if all are.
+    pub fn worst_surplus(
+        &self,
+        explain: impl Fn(usize) -> (String, Explanation),
+    ) -> Option<(String, Explanation)> {
+        let exceeded = (0..self.allowed.len()).filter(|sink| self.traces[*sink].count > self.allowed[*sink]);
+        exceeded.map(explain).min_by_key(|(_, explanation)| explanation.exemption.is_some())
     }
 
     pub fn has_any_result(&self) -> bool {

@@ -47,7 +47,7 @@ impl Case<'_> {
         }
         let exemption = (lost_values.into_iter().reduce(Option::and).flatten())
             .or_else(|| self.lost_input(inputs))
-            .or_else(|| inputs.iter().find_map(|input| self.lost_commit(input)));
+            .or_else(|| inputs.iter().find_map(|input| self.lost_commit(input, self.fetches(input))));
         Mistake::Unknown
             .because(facts)
             .allowed_by(exemption)

@@ -129,6 +129,8 @@ struct Reader {
     /// The highest offset that was asked for or that follows a fetched batch.
     reach: Option<i64>,
     last_record: Option<i64>,
+    /// The time at which it last received records from below the partition's latest commit.
+    reread_at: Option<Stamp>,
     /// The committed offset that the coordinator returned last.
     committed: Option<i64>,
     /// Set while the run needs a position, until its next Fetch.
@@ -319,8 +321,12 @@ impl Input {
             fetch.offsets.iter().find(|(partition, _)| *partition == index).map(|(_, offset)| *offset);
         let Some(from) = explicit.or_else(|| reader.sessions.get(&fetch.broker).copied()) else { return };
         let end = self.record_batches(shared, act, (index, from), fetch.read_committed, data);
+        let latest_commit = self.partition(index).commits.last().map_or(0, |commit| commit.offset);
         let reader = self.reader(act.run, index);
         reader.reach = reader.reach.max(Some(end));
+        if from < end.min(latest_commit) {
+            reader.reread_at = Some(act.at);
+        }
         let partition = self.partition_mut(index);
         if partition.first_unfetched() < data.log_start {
             partition.deleted.get_or_insert((partition.first_unfetched(), data.log_start));
@@ -427,6 +433,7 @@ impl Input {
             let beyond_fetched =
                 reader.reach.filter(|reach| offset > reach && reader.committed < Some(*offset));
             let last_fetched = reader.last_record;
+            let reread_at = reader.reread_at;
             let partition = self.partition_mut(index);
             partition.groups.insert(group.clone());
             let is_same = |other: &&Commit| {
@@ -434,7 +441,9 @@ impl Input {
                     == (act.run, *offset, transaction, group)
             };
             let repeats = partition.commits.iter().rev().take_while(is_same).count();
-            if repeats > 0 && partition.commits.last().is_some_and(|last| last.answer.is_acked()) {
+            // If the run has read the records again, the cluster may have lost the earlier commit, and this one counts.
+            let still_holds = |last: &Commit| last.answer.is_acked() && Some(last.act.at) > reread_at;
+            if repeats > 0 && partition.commits.last().is_some_and(still_holds) {
                 continue;
             }
             if repeats < MAX_REPEATS {

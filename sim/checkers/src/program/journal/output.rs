@@ -107,6 +107,21 @@ impl Attempt {
         self.restamps && self.is_resent
     }
 
+    /// Returns the time at which it received OUT_OF_ORDER_SEQUENCE_NUMBER.
+    pub fn refused_as_out_of_order(&self) -> Option<Stamp> {
+        match self.answer {
+            Answer::Error { at, error: ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER } => Some(at),
+            _ => None,
+        }
+    }
+
+    /// Returns whether `retry` can take the place of this attempt. A missing answer may still come,
+    /// and a refusal explains why the retry has another sequence number.
+    fn is_replaceable_by(&self, retry: &Attempt) -> bool {
+        let explains_retry = self.refused_as_out_of_order().is_some() && self.sequence != retry.sequence;
+        self.answer != Answer::None && !explains_retry
+    }
+
     /// Describes a confirmed attempt for the ledger.
     fn ack(&self) -> Ack {
         let (at, base_offset) = match self.answer {
@@ -292,8 +307,7 @@ impl Output {
         let is_retry = |(_, last): &(usize, usize)| self.attempts[*last].had_failed_before(&attempt);
         let (tries, last) = self.repeats.get(&(act.run, content)).copied().filter(is_retry).unwrap_or((0, 0));
         shared.effects.sent += if tries == 0 { count } else { 0 };
-        // An attempt without an answer keeps its place, since the answer may still come.
-        let index = if tries >= MAX_REPEATS && self.attempts[last].answer != Answer::None {
+        let index = if tries >= MAX_REPEATS && self.attempts[last].is_replaceable_by(&attempt) {
             self.attempts[last] = attempt;
             last
         } else {

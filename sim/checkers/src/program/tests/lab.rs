@@ -5,6 +5,7 @@
 //! The input `shop-N` is at offset N of `orders-0`, and all inputs have one key.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use client::WholeRecord;
@@ -71,6 +72,10 @@ pub struct Lab {
     /// The offset at which the final read finds another input than the one that was fetched.
     replaced_input: Option<i64>,
     broker: i32,
+    /// The times at which the cluster lost all committed offsets, in a way that Kafka allows.
+    offset_losses: Vec<SimTime>,
+    /// The sequence number of the next batch, if it is not its offset.
+    sequence: Option<i32>,
     /// The name in the ApiVersions request before each Produce request.
     library: Option<String>,
     /// The result topic. An entry is `None` if its record is aborted or gone.
@@ -120,6 +125,8 @@ impl Lab {
             aborted_input: None,
             replaced_input: None,
             broker: 1,
+            offset_losses: Vec::new(),
+            sequence: None,
             library: None,
             log: Vec::new(),
             transaction: Vec::new(),
@@ -157,6 +164,8 @@ impl Lab {
             ["abort-input", offset] => self.aborted_input = Some(number(offset)),
             ["replace-input", offset] => self.replaced_input = Some(number(offset)),
             ["broker", id] => self.broker = number(id) as i32,
+            ["lose-offsets"] => self.offset_losses.push(self.now),
+            ["sequence", first] => self.sequence = Some(number(first) as i32),
             ["library", name] => self.library = Some(name.to_owned()),
             ["wait", seconds] => self.now = self.now + Nanos::from_secs(number(seconds) as u64),
             ["after", seconds, ref act @ ..] => {
@@ -431,7 +440,8 @@ impl Lab {
         let options = BatchOptions {
             transactional,
             producer_id,
-            base_sequence: offset as i32,
+            producer_epoch: BatchOptions::default().producer_epoch + i16::from(self.has("new-epoch")),
+            base_sequence: self.sequence.take().unwrap_or(offset as i32),
             ..BatchOptions::default()
         };
         let partition_data =
@@ -672,11 +682,17 @@ impl ClusterEvidence for Lab {
         is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 
-    fn offsets_loss(&self, _: &str, _: SimTime) -> Option<Exemption> {
-        self.has("unclean").then(|| ExemptionKind::UncleanElection.because(String::new()))
+    fn offsets_loss(&self, _: &str, since: SimTime) -> Option<Exemption> {
+        let is_lost = self.has("unclean") || self.offset_losses.iter().any(|at| *at >= since);
+        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
+    }
+
+    fn offsets_loss_during(&self, _: &str, span: Range<SimTime>) -> Option<Exemption> {
+        let is_lost = self.offset_losses.iter().any(|at| span.contains(at));
+        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 
     fn forgotten_producer(&self, _: &TopicPartition, _: i64) -> Option<Exemption> {
-        None
+        self.has("forgotten").then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 }

@@ -4,6 +4,7 @@ mod catch_up;
 mod lab;
 mod places;
 mod reactions;
+mod repeats;
 mod requests;
 mod share;
 
@@ -540,6 +541,31 @@ fn what_settings_allow_is_exempt() {
                 format!("{}: {reason}", finding.violation.checker)
             });
             assert_eq!(findings.collect::<Vec<_>>(), *expected, "{script}");
+        }
+    }
+}
+
+#[test]
+fn a_copy_after_a_refused_retry_is_told_from_one_that_the_application_sent() {
+    let refusal = "send 0 OUT_OF_ORDER_SEQUENCE_NUMBER";
+    let many_retries = "sequence 0; send 0 NOT_LEADER_OR_FOLLOWER; ".repeat(12);
+    let cases = [
+        (format!("sequence 0; {refusal}; set new-epoch"), Mistake::RetryRefused),
+        (format!("{many_retries}sequence 0; {refusal}; set new-epoch"), Mistake::RetryRefused),
+        // No refusal, the refusal of a later batch, the same epoch, and a record with a new timestamp.
+        ("set new-epoch".to_owned(), Mistake::SentAgain),
+        (format!("sequence 1; {refusal}; set new-epoch"), Mistake::SentAgain),
+        (format!("sequence 0; {refusal}"), Mistake::SentAgain),
+        (format!("sequence 0; {refusal}; set new-epoch clock"), Mistake::SentAgain),
+    ];
+    for (between, expected) in cases {
+        let script =
+            format!("library librdkafka; fetch 0 2; send 0 written; {between}; send 0; send 1; commit 2");
+        for verdict in verdicts("exactly", &script) {
+            let [finding] = &verdict.findings[..] else { panic!("{script}: {:?}", verdict.findings) };
+            let Detail::Program { mistake, .. } = finding.violation.detail else { panic!("{finding:?}") };
+            // The program has promised one result, and a setting of its own would have kept that promise.
+            assert_eq!((mistake, &finding.exemption), (expected, &None), "{script}");
         }
     }
 }

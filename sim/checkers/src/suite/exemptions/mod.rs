@@ -11,6 +11,8 @@ mod replicas;
 mod transactions;
 mod writes;
 
+use std::ops::Range;
+
 use broker_core::coordinator::partition_for;
 use client::RecordId;
 use world::SimTime;
@@ -88,6 +90,11 @@ impl Checkers {
     /// Returns why the offsets that a group had committed by the time `since` may be lost.
     pub(super) fn offsets_lost_since(&self, group: &str, since: SimTime) -> Option<Exemption> {
         self.offsets_loss(group, |dropped| dropped.until.at >= since)
+    }
+
+    /// Returns why the offsets that a group had committed at the start of `span` may have been lost before its end.
+    pub(super) fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
+        self.offsets_loss(group, |dropped| dropped.until.at >= span.start && dropped.takeover.at < span.end)
     }
 
     /// Returns whether a new leader of a partition has dropped committed records in an allowed way.
