@@ -133,7 +133,8 @@ impl Commits {
                 clause(returned, "returned the older")
             );
             let headline = format!("A commit of group {group} in {partition} is lost.");
-            let exemption = cluster.offsets_loss(group, commit.exchange.sent.time);
+            let between = commit.exchange.sent.time..returned.exchange.answered.at.time;
+            let exemption = cluster.offsets_loss(group, between);
             let explanation = Mistake::Cluster.because(facts).allowed_by(exemption);
             explanation.finding(Checker::CommittedOffsetMonotonic, subject(partition), &headline)
         };

@@ -102,13 +102,8 @@ pub trait ClusterEvidence {
     /// Returns why the cluster may have lost the committed record that was at an offset at the time `since`.
     fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption>;
 
-    /// Returns why the cluster may have lost the offsets that a group had committed by the time `since`.
-    fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption>;
-
-    /// Like [`ClusterEvidence::offsets_loss`] for the start of `span`, but only for a loss before its end.
-    fn offsets_loss_during(&self, _group: &str, _span: Range<SimTime>) -> Option<Exemption> {
-        None
-    }
+    /// Returns why the cluster may have lost, within `span`, the offsets that a group had committed at its start.
+    fn offsets_loss(&self, group: &str, span: Range<SimTime>) -> Option<Exemption>;
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice.
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption>;

@@ -144,15 +144,14 @@ impl Case<'_> {
         commits.clone().zip(commits.skip(1)).find_map(|((index, one), (partition, next))| {
             // Requests on different connections can arrive in another order than that in which they were sent.
             let is_later = matches!(one.answer, Answer::Acked { at, .. } if at < next.act.at);
-            (index == partition && one.group == next.group && next.offset < one.offset && is_later).then(
-                || {
-                    let clause = self.commit_clause(partition, next);
-                    format!(
-                        "{clause}, although offset {} was committed already. A restart then repeats records.",
-                        one.offset
-                    )
-                },
-            )
+            let goes_back = index == partition && one.group == next.group && next.offset < one.offset;
+            (goes_back && is_later && self.loss_between(one, next).is_none()).then(|| {
+                let clause = self.commit_clause(partition, next);
+                format!(
+                    "{clause}, although offset {} was committed already. A restart then repeats records.",
+                    one.offset
+                )
+            })
         })
     }
 

@@ -120,11 +120,7 @@ impl ClusterEvidence for FinalEvidence<'_> {
         self.losses(&record.partition, record.offset).any(|loss| loss.entry.retry_at == Some(record.at))
     }
 
-    fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption> {
-        self.checkers.offsets_lost_since(group, since)
-    }
-
-    fn offsets_loss_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
+    fn offsets_loss(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
         self.checkers.offsets_lost_during(group, span)
     }
 

@@ -189,7 +189,7 @@ impl ClusterEvidence for Evidence<'_> {
         None
     }
 
-    fn offsets_loss(&self, _: &str, _: SimTime) -> Option<Exemption> {
+    fn offsets_loss(&self, _: &str, _: Range<SimTime>) -> Option<Exemption> {
         None
     }
 

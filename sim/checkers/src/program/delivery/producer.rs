@@ -159,7 +159,9 @@ impl Case<'_> {
     }
 
     pub(super) fn explain_copies(&self, trace: &Trace) -> Explanation {
-        explain_surplus(trace, 1, |open| (0, self.explain_copy(trace, open[0], open[1])))
+        explain_surplus(trace, 1, |open| {
+            (self.accounted_for(open, 0, 1), self.explain_copy(trace, open[0], open[1]))
+        })
     }
 
     fn explain_copy(&self, trace: &Trace, first: &Outcome, second: &Outcome) -> Explanation {

@@ -12,12 +12,14 @@ use crate::evidence::Exemption;
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
-use crate::program::journal::{Act, Answer, Commit, PartitionId};
+use crate::program::journal::{Act, Answer, Attempt, Commit, PartitionId};
+use crate::program::log::SendId;
 use crate::program::writes::has_failed;
 
 /// Explains the results beyond the `intended` ones. The surplus is exempt only if each of its results is.
 ///
-/// `explain` explains one repetition among the given results, and returns the index of the earlier result too.
+/// `explain` explains one repetition among the given results, and returns the index of the result that it has
+/// accounted for too.
 pub(super) fn explain_surplus(
     trace: &Trace,
     intended: usize,
@@ -34,7 +36,8 @@ pub(super) fn explain_surplus(
         let (repeated, mut later) = explain(&open);
         if later.exemption.is_none() {
             let allowed = counted((trace.results.len() - open.len()) as u64, "repetition");
-            later.facts = format!("Kafka allows {allowed}, but not the next one. {}", later.facts);
+            later.facts =
+                format!("After {allowed} with an allowed cause, the next has none. {}", later.facts);
             return later;
         }
         open.remove(repeated);
@@ -185,7 +188,7 @@ impl<'a> Case<'a> {
     }
 
     /// Explains why the `open` results of an input in one place are more than the `intended` ones. Returns the index of
-    /// the result that was repeated too.
+    /// the result that this accounts for too.
     fn explain_repeated(
         &self,
         input: &Input<'_>,
@@ -208,10 +211,10 @@ impl<'a> Case<'a> {
         };
 
         let resend = |(index, one): (usize, &&Outcome)| {
-            let other = open[index + 1..]
-                .iter()
-                .find(|other| intended == 1 || other.fingerprint == one.fingerprint)?;
-            Some((index, self.explain_resend(one, other, self.fetches(input))?))
+            let later = (index + 1..open.len())
+                .find(|later| intended == 1 || open[*later].fingerprint == one.fingerprint)?;
+            let explanation = self.explain_resend(one, open[later], self.fetches(input))?;
+            Some((self.accounted_for(open, index, later), explanation))
         };
         if let Some(resent) = open.iter().enumerate().take(intended as usize).find_map(resend) {
             return resent;
@@ -287,7 +290,12 @@ impl<'a> Case<'a> {
     pub(super) fn lost_commit(&self, input: &Input<'_>, fetches: &[Act]) -> Option<Exemption> {
         let [fetch, again, ..] = *fetches else { return None };
         let commit = self.commit_between(input, fetch, again)?;
-        self.cluster.offsets_loss(&commit.group, commit.act.at.time)
+        self.cluster.offsets_loss(&commit.group, commit.act.at.time..again.at.time)
+    }
+
+    /// Returns why the cluster may have lost the commit `one` before `next` was sent.
+    pub(crate) fn loss_between(&self, one: &Commit, next: &Commit) -> Option<Exemption> {
+        self.cluster.offsets_loss(&one.group, one.act.at.time..next.act.at.time)
     }
 
     /// Returns a commit beyond an input that took effect between two of its fetches.
@@ -340,6 +348,17 @@ impl<'a> Case<'a> {
         format!("{which}{places}")
     }
 
+    /// Returns whether an attempt is in a transaction that the program never asked to commit.
+    fn is_meant_to_abort(&self, attempt: &Attempt) -> bool {
+        attempt.transaction.is_some_and(|index| !self.journal.output.transactions[index].commit_requested)
+    }
+
+    /// Returns the index of the result that explains a pair. The other one can still be part of a further repetition.
+    pub(super) fn accounted_for(&self, open: &[&Outcome], earlier: usize, later: usize) -> usize {
+        let is_unwanted = |id: SendId| id.journal == self.index && self.is_meant_to_abort(self.attempt(id));
+        if open[later].send.is_some_and(is_unwanted) { later } else { earlier }
+    }
+
     /// Explains a second record that comes from the producer's side, without another fetch of its input.
     pub(super) fn explain_resend(
         &self,
@@ -349,10 +368,7 @@ impl<'a> Case<'a> {
     ) -> Option<Explanation> {
         let (first, second) = (first.send?, second.send?);
         let (one, other) = (self.attempt(first), self.attempt(second));
-        let transaction = |index: usize| &self.journal.output.transactions[index];
-        if let Some(aborted) =
-            [one, other].into_iter().find(|a| a.transaction.is_some_and(|t| !transaction(t).commit_requested))
-        {
+        if let Some(aborted) = [one, other].into_iter().find(|attempt| self.is_meant_to_abort(attempt)) {
             let (who, sent) = (self.who(aborted.act.run), self.time(aborted.act.at));
             let facts = format!(
                 "The cluster committed the one that {who} sent at {sent}, in a transaction that {who} never asked to commit."
@@ -421,7 +437,7 @@ impl<'a> Case<'a> {
         let last = earlier.next_back();
         if let Some(beyond) = last.filter(|last| last.offset > input.offset) {
             let mut facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
-            let loss = self.cluster.offsets_loss(&beyond.group, beyond.act.at.time);
+            let loss = self.cluster.offsets_loss(&beyond.group, beyond.act.at.time..again.at.time);
             let transaction = beyond.transaction.map(|index| &self.journal.output.transactions[index]);
             let is_unaware = transaction.is_some_and(|it| it.unanswered_ends > 0 && !it.is_committed());
             let mistake = match loss {
@@ -437,9 +453,10 @@ impl<'a> Case<'a> {
             return mistake.because(facts).allowed_by(loss);
         }
         if let Some((back, beyond)) = last.zip(earlier.rfind(|commit| commit.offset > input.offset)) {
-            // After a loss between the two commits, a correct program works its way up to this input again.
-            let between = beyond.act.at.time..back.act.at.time;
-            if let Some(loss) = self.cluster.offsets_loss_during(&beyond.group, between) {
+            // After a loss, a correct program works its way up to this input again.
+            let first_back =
+                self.journal.effective_commits(index).find(|commit| commit.act.at > beyond.act.at);
+            if let Some(loss) = self.loss_between(beyond, first_back.unwrap_or(back)) {
                 let facts = format!("{}, and yet {refetched}.", self.commit_and_responses(input, beyond));
                 return Mistake::Cluster.because(facts).allowed_by(Some(loss));
             }

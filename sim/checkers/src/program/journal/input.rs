@@ -69,7 +69,7 @@ pub struct Fetched {
 
 #[derive(Clone, Debug)]
 pub struct InputPartition {
-    /// In the order of their requests. The repetition of a commit is left out.
+    /// In the order of their requests. A repeated commit is left out, unless its records were read again.
     pub commits: Vec<Commit>,
     pub groups: SortedSet<Arc<str>>,
     /// The assignments that had this partition.

@@ -682,13 +682,8 @@ impl ClusterEvidence for Lab {
         is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 
-    fn offsets_loss(&self, _: &str, since: SimTime) -> Option<Exemption> {
-        let is_lost = self.has("unclean") || self.offset_losses.iter().any(|at| *at >= since);
-        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
-    }
-
-    fn offsets_loss_during(&self, _: &str, span: Range<SimTime>) -> Option<Exemption> {
-        let is_lost = self.offset_losses.iter().any(|at| span.contains(at));
+    fn offsets_loss(&self, _: &str, span: Range<SimTime>) -> Option<Exemption> {
+        let is_lost = self.has("unclean") || self.offset_losses.iter().any(|at| span.contains(at));
         is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
     }
 

@@ -21,6 +21,9 @@ fn each_repeated_record_needs_a_lost_commit() {
     assert!(is_exempt(TOPIC, &format!("{twice}; commit 2; lose-offsets; fetch 1 2; send 1")));
     assert!(!is_exempt(TOPIC, &format!("{twice}; commit 2; fetch 1 2; send 1")));
     assert!(!is_exempt(TOPIC, &format!("{twice}; send 1")));
+
+    let too_late = "fetch 0 2; send 0; send 1; commit 2; fetch 1 2; send 1; commit 2; lose-offsets";
+    assert!(!is_exempt(TOPIC, too_late));
 }
 
 #[test]
@@ -58,5 +61,13 @@ fn a_lower_commit_is_right_only_after_the_loss() {
 
     assert!(is_exempt(TOPIC, &script("lose-offsets; commit 1")));
     assert!(!is_exempt(TOPIC, &script("commit 1; lose-offsets")));
+    assert!(!is_exempt(TOPIC, &script("commit 0; lose-offsets; commit 1")));
     assert!(!is_exempt(TOPIC, &script("commit 1")));
+
+    let warns = |between: &str| {
+        let verdict = Lab::play(Dialect::Old, delivery(TOPIC).unwrap(), 2, &script(between)).judge();
+        verdict.reports["billing"].warnings.iter().any(|warning| warning.name == "commit-went-back")
+    };
+    assert!(!warns("lose-offsets; commit 1"));
+    assert!(warns("commit 1; lose-offsets"));
 }

@@ -87,11 +87,6 @@ impl Checkers {
         Some(loss.and(&format!("This was in {topic}-{partition}, which stores the state of {key}.")))
     }
 
-    /// Returns why the offsets that a group had committed by the time `since` may be lost.
-    pub(super) fn offsets_lost_since(&self, group: &str, since: SimTime) -> Option<Exemption> {
-        self.offsets_loss(group, |dropped| dropped.until.at >= since)
-    }
-
     /// Returns why the offsets that a group had committed at the start of `span` may have been lost before its end.
     pub(super) fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
         self.offsets_loss(group, |dropped| dropped.until.at >= span.start && dropped.takeover.at < span.end)
