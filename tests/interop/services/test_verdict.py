@@ -149,6 +149,35 @@ def sweep(highwater: Highwater, service: str, handler: str, *options: str) -> tu
     return done.returncode, " ".join((done.stdout + done.stderr).split())
 
 
+def test_lost_offsets_excuse_one_more_row_and_not_two(highwater: Highwater, tmp_path: pathlib.Path) -> None:
+    flush = "kafka-configs --bootstrap-server broker-1:9092 --alter --add-config flush.messages=1 --topic"
+    brokers = ["broker-1", "broker-2", "broker-3"]
+    lose_offsets = [
+        {"command": f"{flush} orders"},
+        {"command": f"{flush} refunds"},
+        {"wait": "8s"},
+        {"power_off": brokers, "unsynced": "lost"},
+        {"kill": "billing"},
+        {"start": brokers},
+        {"wait": "30s"},
+    ]
+    delivery = {"to": ROWS, "guarantee": "exactly_once"}
+
+    code, counts, _ = run(highwater, tmp_path, "print(name, file=rows)", delivery, *lose_offsets)
+    assert code == 0
+    assert counts["duplicates"] == 40
+
+    handler = """
+rows.seek(0)
+if name in rows.read().split():
+    print(name, file=rows)
+print(name, file=rows)
+"""
+    code, _, report = run(highwater, tmp_path, handler, delivery, *lose_offsets)
+    assert code == 3
+    assert "After 1 repetition with an allowed cause, the next has none." in report
+
+
 def test_a_repeated_row_does_not_hide_the_loss_of_another(highwater: Highwater) -> None:
     service = SERVICE.replace("while True:", "restarted = rows.tell() > 0\nwhile True:")
     handler = "print(name, 'debit', file=rows); print(name, 'credit', file=rows)"
