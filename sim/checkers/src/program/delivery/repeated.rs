@@ -267,9 +267,10 @@ impl<'a> Case<'a> {
         let Some(&again) = fetches.get(1) else {
             let until = self.commit_beyond(input).map(|commit| commit.act.at);
             let incidents = self.incident_facts("Then", &self.incidents(Some(fetch.run), fetch.at, until));
-            let when = if skipped == 0 { "once" } else { "for the last time" };
-            return Mistake::Unknown
-                .because(format!("{who} fetched the input {when}, at {fetched}.{incidents}"));
+            return Mistake::Unknown.because(match skipped {
+                0 => format!("{who} fetched the input once, at {fetched}.{incidents}"),
+                _ => format!("{who} last fetched the input at {fetched}.{incidents}"),
+            });
         };
         let mistake = if self.commit_between(input, fetch, again).is_some() {
             Mistake::Unknown
