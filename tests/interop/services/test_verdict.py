@@ -152,7 +152,7 @@ def sweep(highwater: Highwater, service: str, handler: str, *options: str) -> tu
 def test_lost_offsets_excuse_one_more_row_and_not_two(highwater: Highwater, tmp_path: pathlib.Path) -> None:
     flush = "kafka-configs --bootstrap-server broker-1:9092 --alter --add-config flush.messages=1 --topic"
     brokers = ["broker-1", "broker-2", "broker-3"]
-    lose_offsets = [
+    lose_offsets: list[dict[str, Any]] = [
         {"command": f"{flush} orders"},
         {"command": f"{flush} refunds"},
         {"wait": "8s"},
