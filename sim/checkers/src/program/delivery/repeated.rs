@@ -18,8 +18,8 @@ use crate::program::writes::has_failed;
 
 /// Explains the results beyond the `intended` ones. The surplus is exempt only if each of its results is.
 ///
-/// `explain` explains one repetition among the given results, and returns the index of the result that it has
-/// accounted for too.
+/// `explain` gets the results that are still open. It returns the index of one of them, and the reason why that one
+/// exists. This result is then no longer open, so that one reason cannot excuse two results.
 pub(super) fn explain_surplus(
     trace: &Trace,
     intended: usize,
@@ -187,8 +187,8 @@ impl<'a> Case<'a> {
             .find(|pair| !is_expected(pair))
     }
 
-    /// Explains why the `open` results of an input in one place are more than the `intended` ones. Returns the index of
-    /// the result that this accounts for too.
+    /// Explains why the `open` results of an input in one place are more than the `intended` ones.
+    /// The index is that of the result which the explanation accounts for.
     fn explain_repeated(
         &self,
         input: &Input<'_>,
@@ -257,7 +257,8 @@ impl<'a> Case<'a> {
         )))
     }
 
-    /// Explains repeated results of which it is not known which run made them, without the `skipped` first fetches.
+    /// Explains repeated results of which it is not known which run made them.
+    /// The first `skipped` fetches have explained earlier results.
     fn explain_by_fetches(&self, input: &Input<'_>, skipped: usize) -> Explanation {
         let fetches = self.fetches(input).get(skipped..).unwrap_or_default();
         let Some(&fetch) = fetches.first() else {
@@ -354,7 +355,7 @@ impl<'a> Case<'a> {
         attempt.transaction.is_some_and(|index| !self.journal.output.transactions[index].commit_requested)
     }
 
-    /// Returns the index of the result that explains a pair. The other one can still be part of a further repetition.
+    /// Returns the index of the surplus result in a pair. The other one can still be part of a further repetition.
     pub(super) fn accounted_for(&self, open: &[&Outcome], earlier: usize, later: usize) -> usize {
         let is_unwanted = |id: SendId| id.journal == self.index && self.is_meant_to_abort(self.attempt(id));
         if open[later].send.is_some_and(is_unwanted) { later } else { earlier }
