@@ -175,7 +175,7 @@ print(name, file=rows)
 """
     code, _, report = run(highwater, tmp_path, handler, delivery, *lose_offsets)
     assert code == 3
-    assert "After 1 repetition with an allowed cause, the next has none." in report
+    assert "After 1 repetition with an allowed cause (power loss without fsync), the next has none." in report
 
 
 def test_a_repeated_row_does_not_hide_the_loss_of_another(highwater: Highwater) -> None:

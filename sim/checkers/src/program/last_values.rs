@@ -47,3 +47,30 @@ fn text(bytes: &[u8]) -> String {
         _ => bytes.iter().fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}")),
     }
 }
+
+/// Returns the bytes of a key or a value of a final state, or `None` if no bytes have that text.
+pub fn bytes_of(written: &str) -> Option<Vec<u8>> {
+    let bytes = match written.strip_prefix("0x") {
+        Some(digits) => {
+            let byte = |start: usize| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
+            (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?
+        }
+        None => written.as_bytes().to_vec(),
+    };
+    (text(&bytes) == written).then_some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_leads_back_to_its_bytes() {
+        for bytes in [&b""[..], b"k", b"0x", b"0x6b", b"\x00\x01", b"\xff", "größe".as_bytes()] {
+            assert_eq!(bytes_of(&text(bytes)).as_deref(), Some(bytes));
+        }
+        for written in ["0x6b", "0x0", "0xzz", "0x+1", "0xö", "0x0ö", "\u{1}"] {
+            assert_eq!(bytes_of(written), None, "{written}");
+        }
+    }
+}

@@ -66,7 +66,7 @@ impl LogRecord {
             offset: record.offset,
             fingerprint: fingerprint(record),
             create_time: record.create_time.unwrap_or(RESTAMPED),
-            key: key_hash(record),
+            key: key_hash(&record.key),
             role: Role::None,
         }
     }

@@ -5,6 +5,7 @@ mod loss;
 mod missing;
 mod order;
 mod producer;
+mod refetch;
 mod repeated;
 mod requests;
 mod results;

@@ -11,7 +11,8 @@ use crate::Checker;
 use crate::evidence::Exemption;
 use crate::mistake::Mistake;
 use crate::program::case::Case;
-use crate::program::journal::{PartitionId, Stamp, quotation};
+use crate::program::journal::{PartitionId, Stamp, key_hash, quotation};
+use crate::program::last_values::bytes_of;
 
 /// The number of differing lines or keys that a finding shows.
 const MAX_SHOWN: usize = 3;
@@ -31,7 +32,8 @@ impl Case<'_> {
             if is_comparable && let Some(Some(expected)) = delivery.state.get(&place) {
                 if found != *expected {
                     differences.push(self.difference(&place, &found, expected));
-                    lost_values.push(sink.topic().and_then(|topic| self.lost_last_value(topic)));
+                    lost_values
+                        .push(sink.topic().and_then(|topic| self.lost_last_values(topic, &found, expected)));
                 }
                 judgement.same_state = Some(differences.is_empty());
             }
@@ -45,9 +47,10 @@ impl Case<'_> {
         if inputs.iter().any(|input| self.fetches(input).len() > 1) {
             facts += " If an input counts twice, make the handler idempotent, for example with a unique key.";
         }
+        // Nothing shows which inputs a line or a value comes from, so one lost or repeated input can explain all of them.
         let exemption = (lost_values.into_iter().reduce(Option::and).flatten())
             .or_else(|| self.lost_input(inputs))
-            .or_else(|| inputs.iter().find_map(|input| self.lost_commit(input, self.fetches(input))));
+            .or_else(|| inputs.iter().find_map(|input| self.any_lost_commit(input)));
         Mistake::Unknown
             .because(facts)
             .allowed_by(exemption)
@@ -55,15 +58,29 @@ impl Case<'_> {
             .add_to(&mut judgement.findings);
     }
 
-    /// Returns why the cluster may have lost the last record that the program wrote for some key of a topic.
-    fn lost_last_value(&self, topic: &str) -> Option<Exemption> {
+    /// Returns why the cluster may have lost the last record that the program wrote, if it has for each differing key.
+    fn lost_last_values(&self, topic: &str, found: &FinalState, expected: &FinalState) -> Option<Exemption> {
+        let (FinalState::LastValues(found), FinalState::LastValues(expected)) = (found, expected) else {
+            return None;
+        };
+
         let mut last = BTreeMap::new();
         for (id, attempt, record) in self.sends() {
             if *attempt.partition.topic == *topic && self.journal.output.is_confirmed(attempt) {
                 last.insert(record.key, id);
             }
         }
-        last.into_values().find_map(|id| self.explain_gone(self.gone(&[id])?, "it").exemption)
+
+        let loss = |key: &String| {
+            let id = *last.get(&key_hash(&bytes_of(key)?))?;
+            self.explain_gone(self.gone(&[id])?, "it").exemption
+        };
+        differing_keys(found, expected).map(loss).reduce(Option::and).flatten()
+    }
+
+    /// Returns why the cluster may have lost a commit between any two successive fetches of an input.
+    fn any_lost_commit(&self, input: &Input<'_>) -> Option<Exemption> {
+        self.fetches(input).windows(2).find_map(|pair| self.lost_commit(input, pair))
     }
 
     /// Returns why the cluster may have lost an input. Its offset is now that of another input, or the end of the log.
@@ -96,18 +113,16 @@ impl Case<'_> {
                 format!("The output of the results {place} {what}.")
             }
             (FinalState::LastValues(found), FinalState::LastValues(expected)) => {
-                let keys: BTreeSet<&String> = found.keys().chain(expected.keys()).collect();
                 let value =
                     |value: Option<&String>| value.map_or("no value".to_owned(), |value| self.quoted(value));
-                let differing =
-                    keys.into_iter().filter(|key| found.get(*key) != expected.get(*key)).map(|key| {
-                        format!(
-                            "the key {} has {} instead of {}",
-                            self.quoted(key),
-                            value(found.get(key)),
-                            value(expected.get(key))
-                        )
-                    });
+                let differing = differing_keys(found, expected).map(|key| {
+                    format!(
+                        "the key {} has {} instead of {}",
+                        self.quoted(key),
+                        value(found.get(key)),
+                        value(expected.get(key))
+                    )
+                });
                 format!("In {place}, {}.", first_of(&Vec::from_iter(differing)))
             }
             _ => unreachable!("the kind of a state is that of its sink"),
@@ -145,6 +160,14 @@ impl Case<'_> {
         }
         facts + &self.incident_facts("During the run", &self.incidents(None, Stamp::default(), None))
     }
+}
+
+fn differing_keys<'k>(
+    one: &'k BTreeMap<String, String>,
+    other: &'k BTreeMap<String, String>,
+) -> impl Iterator<Item = &'k String> {
+    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
+    keys.into_iter().filter(|key| one.get(*key) != other.get(*key))
 }
 
 /// Returns the lines that `one` has more often than `other`.

@@ -211,8 +211,8 @@ pub fn fingerprint(record: &WholeRecord) -> u64 {
     fields(record).fold(0, |hash, field| xxh3_64_with_seed(field, hash))
 }
 
-pub fn key_hash(record: &WholeRecord) -> Option<NonZeroU64> {
-    (!record.key.is_empty()).then(|| NonZeroU64::MIN | xxh3_64(&record.key))
+pub fn key_hash(key: &[u8]) -> Option<NonZeroU64> {
+    (!key.is_empty()).then(|| NonZeroU64::MIN | xxh3_64(key))
 }
 
 impl Output {
@@ -354,7 +354,7 @@ impl Output {
         let sent = SentRecord {
             fingerprint: fingerprint(record),
             create_time: record.create_time,
-            key: key_hash(record),
+            key: key_hash(&record.key),
             names: shared.names.in_written(&partition.topic, &decoded).into(),
         };
         if shared.names.ids().is_none() {

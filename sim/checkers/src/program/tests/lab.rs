@@ -522,11 +522,13 @@ impl Lab {
     }
 
     /// `outcome` is `commit`, `abort`, or `unanswered` for a commit whose response is lost.
+    /// With `overtaken`, the program aborts a transaction that an earlier request has committed.
     fn end_transaction(&mut self, outcome: &str) {
         for (offset, record) in std::mem::take(&mut self.transaction) {
             self.log[offset] = Some(record).filter(|_| outcome != "abort");
         }
-        let request = with!(EndTxnRequest { transactional_id: "id".into(), committed: outcome != "abort" });
+        let committed = !matches!(outcome, "abort" | "overtaken");
+        let request = with!(EndTxnRequest { transactional_id: "id".into(), committed: committed });
         let response = (outcome != "unanswered").then(|| AnyResponse::EndTxn(EndTxnResponse::default()));
         self.exchange(AnyRequest::EndTxn(request), response);
         if outcome == "unanswered" && !self.has("real-nodes") {

@@ -379,10 +379,14 @@ fn rows_and_calls_have_an_order() {
 
 #[test]
 fn only_an_allowed_loss_that_can_change_a_state_excuses_it() {
+    let two_keys = "'to': 'invoices', 'state': { 'invoices': { 'k': 'two', 'never-written': 'one' } }";
     for (keys, script, is_excused) in [
         (VALUES, "set unclean; send one; send two gone", true),
         (VALUES, "set unclean; send two gone; send one", false),
         (VALUES, "set acks=1; send one; send two gone", false),
+        (two_keys, "set unclean; send one; send two gone", false),
+        (two_keys, "set unclean; send two; send two gone", false),
+        (LINES, "kill; start; fetch 0 2; commit 2; lose-offsets; fetch 0 2; rows a|4 b|2", true),
         (LINES, "set unclean-input; rows a|1 b|1", true),
         (LINES, "set unclean; commit 2; kill; start; fetch 0 2; rows a|4 b|2", true),
         (LINES, "set unclean; kill; start; fetch 0 2; rows a|4 b|2", false),

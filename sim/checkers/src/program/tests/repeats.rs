@@ -56,6 +56,18 @@ fn a_retry_of_one_result_does_not_excuse_a_copy_of_another() {
 }
 
 #[test]
+fn a_wrongly_committed_transaction_excuses_only_its_own_record() {
+    let start = "set transactional; fetch 0 2; send 0; offsets 1; end unanswered";
+    let wanted = "send 1; offsets 2; end commit";
+    let unwanted = "send 1; end overtaken";
+
+    for pair in [format!("{unwanted}; {wanted}"), format!("{wanted}; {unwanted}")] {
+        assert!(is_exempt(TOPIC, &format!("{start}; {pair}")), "{pair}");
+        assert!(!is_exempt(TOPIC, &format!("{start}; {pair}; {wanted}")), "{pair}");
+    }
+}
+
+#[test]
 fn a_lower_commit_is_right_only_after_the_loss() {
     let script = |between: &str| format!("fetch 0 2; send 0; send 1; commit 2; {between}; fetch 1 2; send 1");
 
