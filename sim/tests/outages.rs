@@ -194,6 +194,51 @@ fn waits_of_producers_end_at_their_fault() {
 }
 
 #[test]
+fn the_lag_time_is_no_cause_if_too_few_replicas_would_remain() {
+    let both = json!(["broker-2", "broker-3"]);
+    for (followers, min_isr, is_named) in [(&both, 1, true), (&both, 2, false), (&json!("broker-3"), 2, true)]
+    {
+        let topic = json!({ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": min_isr } });
+        let cut = json!({ "between": ["broker-1", followers] });
+        let report = run(json!({
+            "cluster": { "brokers": 3, "config": { "replica.lag.time.max.ms": 10_000 } },
+            "topics": [topic],
+            "steps": [{ "wait": "1s" }, { "cut": cut }, { "wait": "6s" }, { "heal": "everything" }, { "wait": "5s" }],
+        }));
+
+        let stall = outage(&report, OutageKind::Stalled, &["follower_lag", "cut", "step"], "cut");
+        assert_eq!(stall.causes()[0].setting.is_some(), is_named, "{stall:#?}");
+    }
+}
+
+#[test]
+fn an_unclean_election_is_named_only_if_it_would_help() {
+    for (acks, min_isr, helps_producer) in [("all", 1, true), ("all", 2, false), ("1", 2, true)] {
+        let topic = json!({ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": min_isr } });
+        let reader = json!({ "partitions": ["orders-0"], "from": "beginning" });
+        let report = run(json!({
+            "cluster": { "brokers": 3 },
+            "topics": [topic],
+            "clients": { "shop": { "producer": { "config": { "acks": acks } } }, "backlog": { "consumer": reader } },
+            "steps": [
+                { "wait": "1s" }, { "pause": "backlog" }, { "wait": "2s" },
+                { "stop": "broker-3" }, { "wait": "1s" }, { "stop": "broker-2" }, { "stop": "broker-1" },
+                { "start": "broker-3" }, { "resume": "backlog" }, { "wait": "15s" },
+            ],
+            "limit": "25s",
+        }));
+
+        let is_named = |client: &str| {
+            let cause = &report.outages.iter().rfind(|it| it.client == client).unwrap().causes()[0];
+            assert!(cause.text.ends_with("the other replicas may lack committed records"), "{cause:#?}");
+            cause.setting.is_some()
+        };
+        assert_eq!(is_named("shop"), helps_producer, "{acks}, {min_isr}");
+        assert!(is_named("backlog"), "{acks}, {min_isr}");
+    }
+}
+
+#[test]
 fn refusals_end_at_their_setting() {
     let steps = json!([{ "wait": "2s" }]);
     let topic = |config| json!([{ "name": "orders", "assignment": [[1, 2]], "config": config }]);

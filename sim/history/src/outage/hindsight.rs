@@ -44,6 +44,7 @@ pub(super) fn review(phases: &mut Vec<Phase>, end: SimTime, has_ended: bool) {
             phase.chain.drop_timers();
         }
         phase.chain.drop_idle_timers(&expired, (!has_ended && phase.to >= end).then_some(end));
+        phase.chain.drop_futile_setting();
     }
 
     while let Some((hidden, by)) = find_hidden(phases) {

@@ -263,7 +263,7 @@ impl Interval {
             known.to = known.to.max(phase.to);
             known.total = Nanos(known.total.0 + phase.total.0);
             known.refused += phase.refused;
-            known.chain.update_timers(&phase.chain);
+            known.chain.update(&phase.chain);
             return index;
         }
 

@@ -21,6 +21,8 @@ pub(crate) struct Chain {
     until: SimTime,
     /// The timers that links wait for, in the order of the links.
     timers: Vec<SeenTimer>,
+    /// A setting behind a link, whose change would only have led to another obstacle.
+    futile_setting: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +43,13 @@ impl Chain {
     }
 
     pub fn of(cause: Cause) -> Chain {
-        Chain { links: vec![cause], harm: GRAVE, until: STILL_HOLDS, timers: Vec::new() }
+        Chain {
+            links: vec![cause],
+            harm: GRAVE,
+            until: STILL_HOLDS,
+            timers: Vec::new(),
+            futile_setting: None,
+        }
     }
 
     pub fn weighed(self, fault: &Fault) -> Chain {
@@ -114,6 +122,11 @@ impl Chain {
         self
     }
 
+    /// Records that another value of a setting would change nothing at present.
+    pub fn futile_setting(self, name: &'static str) -> Chain {
+        Chain { futile_setting: Some(name), ..self }
+    }
+
     /// Records that the causes have held from one look at them until the next.
     pub fn run_timers(&mut self, from: SimTime, until: SimTime) {
         for seen in &mut self.timers {
@@ -130,8 +143,9 @@ impl Chain {
         self.timers.iter().filter(|seen| seen.has_expired).map(|seen| seen.timer.setting)
     }
 
-    /// Takes the timers of a later look at the same causes.
-    pub fn update_timers(&mut self, later: &Chain) {
+    /// Takes the timers of a later look at the same causes. A setting stays futile only if it is so then too.
+    pub fn update(&mut self, later: &Chain) {
+        self.futile_setting = self.futile_setting.and(later.futile_setting);
         for (own, later) in self.timers.iter_mut().zip(&later.timers) {
             own.timer = later.timer;
             own.longest_run = own.longest_run.max(later.longest_run);
@@ -212,13 +226,25 @@ impl Chain {
         self.retain_timers(|_| false);
     }
 
-    /// Removes the other timers and their settings. The root keeps its setting, because it has no other explanation.
+    /// Removes the other timers and their settings.
     fn retain_timers(&mut self, keeps: impl Fn(&SeenTimer) -> bool) {
+        let dropped: Vec<SeenTimer> = self.timers.extract_if(.., |seen| !keeps(seen)).collect();
+        for seen in dropped {
+            self.drop_setting(seen.timer.setting.name());
+        }
+    }
+
+    pub fn drop_futile_setting(&mut self) {
+        if let Some(name) = self.futile_setting {
+            self.drop_setting(name);
+        }
+    }
+
+    /// The root keeps its setting, because it has no other explanation.
+    fn drop_setting(&mut self, name: &str) {
         let root = self.links.len() - 1;
-        for seen in self.timers.extract_if(.., |seen| !keeps(seen)) {
-            for link in &mut self.links[..root] {
-                link.setting.take_if(|setting| setting.name == seen.timer.setting.name());
-            }
+        for link in &mut self.links[..root] {
+            link.setting.take_if(|setting| setting.name == name);
         }
     }
 
@@ -226,6 +252,7 @@ impl Chain {
         self.links.extend(reason.links);
         self.harm = reason.harm;
         self.until = reason.until;
+        self.futile_setting = self.futile_setting.or(reason.futile_setting);
         self.timers.extend(reason.timers);
         self.timers.truncate(MAX_LINKS);
         // Processes that make each other fail in turn would have ever longer chains.

@@ -199,20 +199,32 @@ impl Diagnosis<'_> {
                 .filter_map(|it| Some(self.waiting_on(client, it)?.timed(it.timeout?, self.now)));
             let known =
                 client.all.iter().filter(|it| it.is_ready).filter_map(|it| self.node_behind(client.proc, it));
-            let stale = known.filter(|broker| self.not_serving(*broker).is_none()).filter_map(|broker| {
-                let reason = match self.image()?.offset - self.world.node(broker)?.image().offset {
-                    0 => None,
-                    1..=USUAL_METADATA_LAG => self.no_controller_for(broker),
-                    _ => self.stale_metadata(broker),
-                };
-                let text = format!("{} answers with outdated metadata", self.name(broker));
-                Some(Chain::new(CauseKind::StaleMetadata, text).about(self.name(broker)).because(reason?))
-            });
+            let stale = known
+                .filter(|broker| self.not_serving(*broker).is_none())
+                .filter_map(|broker| self.outdated_answers(broker));
 
             // Any one broker would do, so the fault that began the wait is the best suspect.
             let first = stuck.min_by_key(|chain| (!chain.is_grave(), chain.step_order()));
             first.or_else(|| Chain::gravest(stale)).or_else(|| self.recovering(client))
         })
+    }
+
+    /// Explains a broker that lacks metadata which would change its answers to clients.
+    fn outdated_answers(&self, broker: ProcId) -> Option<Chain> {
+        let latest = self.image()?;
+        let own = self.world.node(broker)?.image();
+        let reason = match latest.offset - own.offset {
+            0 => return None,
+            1..=USUAL_METADATA_LAG => self.no_controller_for(broker)?,
+            _ => self.stale_metadata(broker)?,
+        };
+
+        // Clients see nothing of other records, such as those of a controller's election.
+        if own.brokers == latest.brokers && own.topics == latest.topics && own.security == latest.security {
+            return None;
+        }
+        let text = format!("{} answers with outdated metadata", self.name(broker));
+        Some(Chain::new(CauseKind::StaleMetadata, text).about(self.name(broker)).because(reason))
     }
 
     /// Explains a client that waits for a connection or a response that a fault keeps from it, or has kept from it.

@@ -251,7 +251,9 @@ impl Diagnosis<'_> {
                     .or_else(|| self.no_coordinator_for(client.proc, group, since))
             })
             .or_else(|| {
-                Chain::later(self.unavailable(at), || self.misdirected(client, at, consumer.source_of(at)))
+                Chain::later(self.unavailable_from(at, position), || {
+                    self.misdirected(client, at, consumer.source_of(at))
+                })
             })
             .or_else(|| self.lagging_source(at, consumer.source_of(at)?))
             // A new leader names no offsets until its high watermark has reached the start of its epoch.

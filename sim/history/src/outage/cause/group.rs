@@ -27,7 +27,9 @@ impl<'a> Diagnosis<'a> {
     /// Explains a group whose coordinator is missing, or cannot write.
     pub(super) fn no_group_coordinator(&self, group: &str) -> Option<Chain> {
         let at = self.coordinator_partition(GROUP_TOPIC, group);
-        let (name, reason) = (self.qualify(group), self.not_committing(&at)?);
+        let name = self.qualify(group);
+        // A consumer that only fetches its offsets needs no more than a leader.
+        let reason = self.not_writable(&at)?;
         // Every first group waits for a moment until the topic is created.
         if self.partition_state(&at).is_none() && !reason.is_explained() {
             return None;

@@ -18,6 +18,7 @@ pub(super) const USUAL_LAG: Nanos = Nanos::from_millis(600);
 const AFTERMATH: Nanos = Nanos::from_secs(45);
 /// The size of a batch with one empty record. Any record satisfies a fetch that waits for no more bytes than this.
 pub(super) const SMALLEST_BATCH: i64 = 68;
+const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
 
 impl<'a> Diagnosis<'a> {
     pub(super) fn partition_state(&self, at: &TopicPartition) -> Option<&'a PartitionState> {
@@ -99,6 +100,31 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// Like [`Diagnosis::unavailable`], for a client that waits for the high watermark. An unclean election would not
+    /// help it while fewer replicas than `min.insync.replicas` could be in sync.
+    fn unavailable_for_commits(&self, at: &TopicPartition) -> Option<Chain> {
+        let chain = self.unavailable(at)?;
+        let Some(state) = self.partition_state(at).filter(|state| self.node_proc(state.leader).is_none())
+        else {
+            return Some(chain);
+        };
+
+        let min_isr = self.topic_value(&at.topic, "min.insync.replicas").and_then(|value| value.parse().ok());
+        let needed = state.replicas.len().min(min_isr.unwrap_or(1));
+        let running = state.replicas.iter().filter(|id| self.could_lead(**id)).count();
+        Some(if running < needed { chain.futile_setting(UNCLEAN_ELECTIONS) } else { chain })
+    }
+
+    /// Like [`Diagnosis::unavailable`], for a consumer. Any leader could serve it up to the high watermark that it knows.
+    pub(super) fn unavailable_from(&self, at: &TopicPartition, position: Option<i64>) -> Option<Chain> {
+        let has_more = |id: &i32| {
+            let replica = self.node_proc(*id).and_then(|proc| self.replica(proc, at));
+            replica.is_some_and(|replica| position < Some(replica.high_watermark)) && self.could_lead(*id)
+        };
+        let has_backlog = self.partition_state(at).is_some_and(|state| state.replicas.iter().any(has_more));
+        if has_backlog { self.unavailable(at) } else { self.unavailable_for_commits(at) }
+    }
+
     pub(super) fn stale_metadata(&self, broker: ProcId) -> Option<Chain> {
         self.no_controller_for(broker).or_else(|| self.disturbed_controller_link(broker, self.aftermath()))
     }
@@ -164,7 +190,7 @@ impl<'a> Diagnosis<'a> {
         let partition = self.partition_name(at);
         let sets = [&state.isr, &state.elr, &state.last_known_elr];
         let candidates: &[i32] = sets.into_iter().find(|ids| !ids.is_empty()).map_or(&[], |ids| ids);
-        let unclean = self.topic_setting(&at.topic, "unclean.leader.election.enable");
+        let unclean = self.topic_setting(&at.topic, UNCLEAN_ELECTIONS);
         let chain = match (state.replicas.as_slice(), candidates) {
             ([only], _) => self.only_replica(at, &self.node_name(*only)),
             (_, []) => {
@@ -209,9 +235,14 @@ impl<'a> Diagnosis<'a> {
         chain.naming(awaited.iter().map(|id| self.node_name(*id))).because_of(reason)
     }
 
+    /// Like [`Diagnosis::not_committing`], if it is not known whether the client waits for the high watermark.
+    pub(super) fn not_writable(&self, at: &TopicPartition) -> Option<Chain> {
+        self.unavailable(at).or_else(|| self.not_committing(at))
+    }
+
     /// Explains a partition whose leader does not serve it, or does not commit its records.
     pub(super) fn not_committing(&self, at: &TopicPartition) -> Option<Chain> {
-        self.unavailable(at).or_else(|| self.below_min_isr(at)).or_else(|| {
+        self.unavailable_for_commits(at).or_else(|| self.below_min_isr(at)).or_else(|| {
             let leader = self.leader_of(at)?;
             let replica = self.replica(leader, at)?;
             let replicas = self.world.node(leader)?.replicas()?;
@@ -317,7 +348,8 @@ impl<'a> Diagnosis<'a> {
         // Below the minimum, the high watermark stands still without the follower too.
         let is_in_isr = replica.isr.contains(&follower.id);
         let timer = timer.filter(|_| !is_in_isr || replica.isr.len() > replica.effective_min_isr);
-        let is_futile = !is_in_isr || self.no_isr_change(leader).is_some();
+        let is_futile =
+            !is_in_isr || self.no_isr_change(leader).is_some() || too_few_would_remain(replica, follower);
         Some(self.node_timer(chain, timer).futile_if(is_futile).because_of(reason))
     }
 
@@ -426,4 +458,17 @@ impl<'a> Diagnosis<'a> {
             .is_reassigning()
             .then(|| self.command("kafka-reassign-partitions", &["--execute"]))?
     }
+}
+
+/// Returns true if the ISR would be below its minimum without `follower` and those that have lagged for as long.
+fn too_few_would_remain(replica: &ReplicaView<'_>, follower: &Follower) -> bool {
+    let lags_as_long = |other: &&Follower| {
+        let caught_up = other.last_caught_up_at.zip(follower.last_caught_up_at);
+        // The time of a follower at the log's end is not kept up to date.
+        replica.log.is_some_and(|log| other.log_end_offset < log.log_end_offset())
+            && caught_up.is_none_or(|(theirs, own)| theirs <= own + USUAL_LAG)
+    };
+    let leaving =
+        replica.followers.iter().filter(|other| replica.isr.contains(&other.id)).filter(lags_as_long);
+    replica.isr.len() < replica.effective_min_isr + leaving.count()
 }

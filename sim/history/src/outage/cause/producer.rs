@@ -43,7 +43,7 @@ impl Diagnosis<'_> {
     pub(crate) fn program_wait(&self, proc: ProcId, at: &TopicPartition, since: SimTime) -> Chain {
         (self.not_running(proc))
             .or_else(|| self.held_by_intercept(proc, since))
-            .or_else(|| self.not_committing(at))
+            .or_else(|| self.not_writable(at))
             .or_else(|| self.out_of_touch(proc, self.replicas_of(at), since))
             .unwrap_or_else(Chain::unknown)
     }
@@ -73,7 +73,7 @@ impl Diagnosis<'_> {
         };
         let of_brokers = self.out_of_touch(proc, ids.iter().filter_map(|id| self.node_proc(*id)), since);
         let pause = self.past(proc).pause().filter(|it| it.overlaps(&(since..=self.now)));
-        (at.as_ref().and_then(|at| self.not_committing(at)))
+        (at.as_ref().and_then(|at| self.not_writable(at)))
             .or_else(|| Chain::gravest(of_brokers.into_iter().chain(pause.map(|it| self.fault(it)))))
     }
 

@@ -423,7 +423,7 @@ impl PartitionSends {
 impl Obstacle {
     fn add_cause(&mut self, now: SimTime, chain: Chain) {
         if let Some((_, last)) = self.causes.last_mut().filter(|(_, last)| last.is_like(&chain)) {
-            last.update_timers(&chain);
+            last.update(&chain);
         } else if self.causes.len() < MAX_CAUSES {
             self.causes.push((now, chain));
         }
