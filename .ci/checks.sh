@@ -118,7 +118,7 @@ check more-seeds 60 checked "
 check false-alarms 120 checked "$checked sweep scenarios/chaos/sound-*.json --seeds 10001..14000"
 check budget-pairs 60 "checked valgrind python" ".ci/budget $checked --pairs"
 check ci-guide 120 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
-check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 1001 1124 1140 2061 2106"
+check causes-regressions 10 "checked python" "tests/judge_of_causes/judge $checked --draws 170 250 259 274 283 1001 1124 1140 2061 2106"
 check causes-full 45 "checked python" "tests/judge_of_causes/judge $checked --outages 1000"
 
 job nightly plans

@@ -30,9 +30,10 @@ def judge_film(experiments: Experiments) -> Iterator[Judgement]:
 
 def judge_removal(experiments: Experiments, removal: Removal, step: int) -> Judgement:
     def occurrences(without: frozenset[int]) -> int:
-        found = removals(experiments.run(Variation(without)).facts)
-        alike = (other for other in found if (other.kind, other.subject) == (removal.kind, removal.subject))
-        return sum(abs(other.at_micros - removal.at_micros) <= SAME_FACT_MICROS for other in alike)
+        # A second fault can have delayed the removal: a new coordinator starts all sessions anew.
+        start = earliest_time(experiments, removal) if without - {step} else removal.at_micros - SAME_FACT_MICROS
+        times = times_of(removal, experiments.run(Variation(without)).facts)
+        return sum(start <= at <= removal.at_micros + SAME_FACT_MICROS for at in times)
 
     def needs_step(without: frozenset[int]) -> bool:
         return occurrences(without | {step}) < occurrences(without)
@@ -47,6 +48,17 @@ def judge_removal(experiments: Experiments, removal: Removal, step: int) -> Judg
     verb = next(iter(experiments.draw.scenario["steps"][step]))
     claim = f"the {removal.kind} of {removal.subject} at {removal.at_micros / 1e6:.1f} s is blamed on step {step}"
     return Judgement("film", f"{removal.kind} <- {verb}", ruling, [claim])
+
+
+def times_of(removal: Removal, facts: list[Json]) -> list[int]:
+    """Returns the times of all removals of the same kind and subject."""
+    return [other.at_micros for other in removals(facts) if (other.kind, other.subject) == (removal.kind, removal.subject)]
+
+
+def earliest_time(experiments: Experiments, removal: Removal) -> int:
+    """Returns the time from which a removal in another run can be this one, and is not its predecessor."""
+    earlier = [at + SAME_FACT_MICROS for at in times_of(removal, experiments.original.facts) if at < removal.at_micros]
+    return min(max(earlier, default=0), removal.at_micros - SAME_FACT_MICROS)
 
 
 def removals(facts: list[Json]) -> Iterator[Removal]:

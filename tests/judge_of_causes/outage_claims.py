@@ -122,7 +122,8 @@ class Trial:
                 continue
 
             after = extent(self.outage, changed)
-            self.evidence.append(f"{name}={other}{describe(base)}: {after}")
+            has_maximum = any(setting_changes.needs_maximum(scenario, place, name, other) for place in places)
+            self.evidence.append(f"{name}={other}{' with its maximum' if has_maximum else ''}{describe(base)}: {after}")
             if not counterparts(self.outage, changed) or is_fewer(*sorted([before.unsuccessful, after.unsuccessful])):
                 return Ruling.CONFIRMED
 

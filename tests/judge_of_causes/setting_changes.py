@@ -36,6 +36,9 @@ LIMITS = {
     "group.consumer.heartbeat.interval.ms": "group.consumer.{}.heartbeat.interval.ms",
 }
 
+# A backoff stays at its maximum, whatever its first value is.
+MAXIMA = {"retry.backoff.ms": "retry.backoff.max.ms", "reconnect.backoff.ms": "reconnect.backoff.max.ms"}
+
 # The timers that decide how soon a client finds a new leader.
 SHORT_NODE_TIMERS = {"broker.session.timeout.ms": 4000}
 SHORT_CLIENT_TIMERS = {
@@ -116,7 +119,17 @@ def assignments(scenario: Json, pointers: list[str], name: str, value: str) -> t
     if name in LIMITS:
         changes.append(f"/cluster/config/{LIMITS[name].format('min')}=1")
         changes.append(f"/cluster/config/{LIMITS[name].format('max')}=1800000")
+    changes += [f"{pointer}/{MAXIMA[name]}={value}" for pointer in pointers if needs_maximum(scenario, pointer, name, value)]
     return tuple(changes)
+
+
+def needs_maximum(scenario: Json, place: str, name: str, value: str) -> bool:
+    """Returns whether `value` raises a backoff that equals its maximum, and so has no effect unless that is raised too."""
+    if name not in MAXIMA:
+        return False
+
+    first = configured_value(scenario, place, name)
+    return first is not None and first == configured_value(scenario, place, MAXIMA[name]) and int(value) > int(first)
 
 
 def resized(replicas: list[int], count: int) -> list[int]:
