@@ -76,3 +76,27 @@ def test_the_error_without_ptrace_names_emulated_containers(binary: Path, tmp_pa
     error = " ".join(done.stderr.split())
     assert done.returncode == 2, done.stdout + done.stderr
     assert "default seccomp profile is enough, but an emulated amd64 container" in error
+
+
+# Runs its arguments, adopts the processes that they leave behind, and prints how each of those ends.
+ADOPT_ORPHANS = """
+import ctypes, os, pathlib, signal, subprocess, sys
+SET_CHILD_SUBREAPER, PATIENCE_SECONDS = 36, 20
+assert ctypes.CDLL(None).prctl(SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
+subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+for pid in map(int, pathlib.Path(f"/proc/self/task/{os.getpid()}/children").read_text().split()):
+    signal.signal(signal.SIGALRM, lambda *_: os.kill(pid, signal.SIGKILL))
+    signal.alarm(PATIENCE_SECONDS)
+    print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+"""
+# The exit code of a child that the supervisor could not prepare.
+SETUP_FAILED = 255
+
+
+def test_a_child_that_cannot_be_traced_exits(binary: Path, tmp_path: Path) -> None:
+    gate = [str(binary), "test", "--from", "a", "--to", "b", "--", "true"]
+    command = [sys.executable, "-c", ADOPT_ORPHANS, sys.executable, "-c", WITHOUT_PTRACE, *gate]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=120)
+
+    # The supervisor does not wait for such a child, so there is at least one orphan.
+    assert {int(code) for code in done.stdout.split()} == {SETUP_FAILED}

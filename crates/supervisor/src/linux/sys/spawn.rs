@@ -80,12 +80,18 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
         }
         libc::umask(0o022);
         ready &= libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) == 0;
-        ready &= listener::install(&notifying_filter, child.listener_socket).unwrap_or_else(|| {
-            libc::prctl(libc::PR_SET_SECCOMP, u64::from(libc::SECCOMP_MODE_FILTER), &raw const filter) == 0
-        });
+
+        // Under the filter, only a traced process can exit: any other gets ENOSYS, and musl's `_exit` retries forever.
         if !ready {
             libc::_exit(SETUP_FAILED);
         }
+        let is_filtered = listener::install(&notifying_filter, child.listener_socket).unwrap_or_else(|| {
+            libc::prctl(libc::PR_SET_SECCOMP, u64::from(libc::SECCOMP_MODE_FILTER), &raw const filter) == 0
+        });
+        if !is_filtered {
+            libc::_exit(SETUP_FAILED);
+        }
+
         libc::execve(child.executable.as_ptr(), args.as_ptr(), env.as_ptr());
         libc::_exit(*libc::__errno_location())
     }
