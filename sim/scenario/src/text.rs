@@ -82,8 +82,12 @@ fn powershell_quote(text: &str) -> Cow<'_, str> {
     const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
 
     let plain = |c: char| c.is_ascii_alphanumeric() || r"\/._-+:".contains(c);
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    let is_long_option = text.strip_prefix("--").is_some_and(is_name);
     // PowerShell would split `-a.b` at the dot.
-    if !text.is_empty() && !text.starts_with('-') && text.chars().all(plain) {
+    let is_plain_word = !text.is_empty() && !text.starts_with('-') && text.chars().all(plain);
+    if is_long_option || is_plain_word {
         return Cow::Borrowed(text);
     }
 
@@ -126,6 +130,9 @@ mod tests {
             ("1,2", "'1,2'"),
             ("@a", "'@a'"),
             ("-a.b", "'-a.b'"),
+            ("--max-faults", "--max-faults"),
+            ("--a.b", "'--a.b'"),
+            ("--", "'--'"),
         ] {
             assert_eq!(powershell_quote(word), quoted);
         }
