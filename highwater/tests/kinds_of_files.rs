@@ -190,3 +190,12 @@ fn a_report_cannot_suggest_a_command_that_runs_programs() {
         .highwater("run report")
         .assert(2, &["highwater run a.json ';' date"]);
 }
+
+#[test]
+fn a_report_from_windows_keeps_the_backslashes_of_its_command() {
+    let report = json!({ "reproduce": r"highwater run labs\orders.json --seed 7" });
+    let path = if cfg!(windows) { r"labs\orders.json" } else { r"'labs\orders.json'" };
+    Project::with(&[("report", report)])
+        .highwater("run report")
+        .assert(2, &[&format!("highwater run {path} --seed 7")]);
+}

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use scenario::text::{self, quote_argument, quote_path};
+use scenario::text::{self, quote_argument, quote_path, split_printed_command};
 use serde_json::Value;
 
 use super::FileKind;
@@ -176,11 +176,12 @@ fn unused(wanted: PathBuf) -> PathBuf {
 fn repeat_reported_run(bytes: &[u8]) -> Option<String> {
     let text = text::decode(bytes.to_vec()).ok()?;
     let mut documents = serde_json::Deserializer::from_str(&text).into_iter::<Value>().map_while(Result::ok);
-    let words = documents.find_map(|document| shlex::split(first_command(&document)?)).or_else(|| {
-        let line = text.split_once(CI_LABEL)?.1.split(['\n', '<']).next()?;
-        // A command with an entity of XML would be wrong as it is written.
-        shlex::split(line).filter(|_| !line.contains('&'))
-    })?;
+    let words =
+        documents.find_map(|document| split_printed_command(first_command(&document)?)).or_else(|| {
+            let line = text.split_once(CI_LABEL)?.1.split(['\n', '<']).next()?;
+            // A command with an entity of XML would be wrong as it is written.
+            split_printed_command(line).filter(|_| !line.contains('&'))
+        })?;
 
     // Anybody may have written the file. So its words are quoted anew, and the permission is left to the user.
     let [program, command, options @ ..] = &words[..] else { return None };
