@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use reports::plain::escape_workflow_commands;
 use scenario::secrets;
+use world::program::saved_files;
 
 /// The number of symbolic links that Linux follows in a path.
 const MAX_LINKS: usize = 40;
@@ -171,7 +172,7 @@ fn replace(target: &Path, content: &[u8], readers: Readers, old: Option<&Metadat
 fn create_beside(target: &Path, readers: Readers) -> io::Result<(PathBuf, File)> {
     let mut number = 0_u64;
     loop {
-        let path = target.with_file_name(format!(".highwater-{number}.tmp"));
+        let path = target.with_file_name(saved_files::unfinished().with_number(number));
         match readers.options().write(true).create_new(true).open(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
             created => return Ok((path, created?)),

@@ -62,6 +62,33 @@ fn the_first_failure_is_shrunk_saved_and_reported() {
     assert_eq!((again.status.code(), &report["digest"]), (Some(1), &run["digest"]));
 }
 
+/// Python lists the folder of its script. This program prints the listing, so that any entry changes its digest.
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn the_saved_files_do_not_change_the_run_that_repeats_a_failure() {
+    let dir = TempDir::new().unwrap();
+    std::fs::write(dir.path().join("app.sh"), "ls -A >&2; exit 3").unwrap();
+    let output = highwater(dir.path(), "test --from a --to b --seeds 7..7 --json -- sh app.sh", &[]);
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let run = &document["runs"][0];
+    assert!(
+        ["app-seed-7.json", "app-seed-7.log"].iter().all(|name| dir.path().join(name).is_file()),
+        "{run}"
+    );
+
+    // Another failure is being saved at this moment.
+    std::fs::write(dir.path().join(".highwater-0.tmp"), "").unwrap();
+    let reproduce = run["reproduce"].as_str().unwrap().strip_prefix("highwater ").unwrap();
+    let digest = || {
+        let again = highwater(dir.path(), reproduce, &["--json"]);
+        serde_json::from_slice::<Value>(&again.stdout).unwrap()["digest"].clone()
+    };
+    assert_eq!(digest(), run["digest"]);
+
+    std::fs::write(dir.path().join("notes.txt"), "").unwrap();
+    assert_ne!(digest(), run["digest"]);
+}
+
 /// The faults of `test` name several errors in this way.
 #[test]
 fn a_request_gets_the_first_error_that_is_possible() {

@@ -30,6 +30,9 @@ pub struct Launch {
     /// `PYTHONDONTWRITEBYTECODE`.
     pub env: Vec<(String, String)>,
     pub working_dir: PathBuf,
+    /// The files that Highwater saves in `working_dir`, even during the run. Listings leave them out, and saving one
+    /// does not change the time that the program sees as the directory's.
+    pub unlisted: Vec<NumberedName>,
     /// The real directory behind `HIGHWATER_DIR`. Its name differs between runs, so the program sees a fixed path instead.
     pub state_dir: PathBuf,
     pub host_name: String,
@@ -47,6 +50,26 @@ pub struct Launch {
     /// Set if the program is a node of the cluster. It then sees `working_dir` as [`INSTALLATION_DIR`], and what it
     /// prints does not end a slice.
     pub node: Option<NodeFiles>,
+}
+
+/// The file names that differ only in a number, such as `billing-seed-7.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NumberedName {
+    pub prefix: String,
+    pub suffix: String,
+}
+
+impl NumberedName {
+    pub fn with_number(&self, number: u64) -> String {
+        format!("{}{number}{}", self.prefix, self.suffix)
+    }
+
+    /// Whether [`Self::with_number`] makes this name. It never writes a number as `01` or `+1`.
+    pub fn matches(&self, name: &str) -> bool {
+        let digits = name.strip_prefix(&self.prefix).and_then(|rest| rest.strip_suffix(&self.suffix));
+        let number = digits.and_then(|digits| digits.parse().ok());
+        number.is_some_and(|number| self.with_number(number) == name)
+    }
 }
 
 /// The files of a node, which the world copies to a simulated disk.

@@ -30,7 +30,7 @@ use wire::Uuid;
 use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 use world::net::{Port, is_localhost};
-use world::program::LaunchOptions;
+use world::program::{LaunchOptions, saved_files};
 use world::rng::derive;
 use world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
@@ -318,6 +318,7 @@ pub(crate) fn program_spec(
         command: program.command.clone(),
         builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
         dir: program.dir.clone(),
+        unlisted: saved_files::all(scenario.programs().map(|(client, _)| client.name.as_str())),
         env: scenario.variables_of(program),
         aliases: program.aliases.clone(),
         options: LaunchOptions { thread_delays, ..LaunchOptions::default() },

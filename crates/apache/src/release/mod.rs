@@ -226,6 +226,7 @@ impl Distribution for Release {
         ProgramSpec {
             command,
             dir: None,
+            unlisted: Vec::new(),
             env: Default::default(),
             builtin: None,
             aliases: Vec::new(),

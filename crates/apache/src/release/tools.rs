@@ -57,6 +57,7 @@ pub fn run_in_virtual_time(
         command,
         env: vec![("TZ".to_owned(), "UTC".to_owned())],
         working_dir: release.dir().to_owned(),
+        unlisted: Vec::new(),
         state_dir: state_dir.to_owned(),
         host_name: "localhost".to_owned(),
         address: Ipv4Addr::LOCALHOST,

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 use scenario::secrets::Secrets;
 use serde_json::{Map, Value};
+use world::program::saved_files;
 
 use crate::faults::FaultKind;
 use crate::faults::point::Exclusion;
@@ -241,7 +242,12 @@ impl Options {
 
     /// Returns the name under which the scenario of a failed seed is saved.
     pub fn file_name(&self, seed: u64) -> PathBuf {
-        format!("{}-seed-{seed}.json", self.name).into()
+        saved_files::scenario(&self.name).with_number(seed).into()
+    }
+
+    /// Returns the name under which the output of a failed seed is saved.
+    pub fn log_name(&self, seed: u64) -> PathBuf {
+        saved_files::log(&self.name).with_number(seed).into()
     }
 
     pub fn is_exactly_once(&self) -> bool {

@@ -1,10 +1,12 @@
 //! Tests of behaviour without a native counterpart. The comparisons are in tests/interop/services/probes.
 
-use std::fs;
+use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, UNIX_EPOCH};
 
-use supervisor::protocol::{Error, ExitStatus, Notice};
+use supervisor::protocol::{Error, ExitStatus, Notice, NumberedName};
 
 use crate::behaviour::repeats;
 use crate::world::{SECOND, World, case, shell};
@@ -50,6 +52,51 @@ fn file_times_are_virtual_and_outlast_a_kill() {
 fn listings_are_sorted_and_disks_have_a_fixed_size() {
     let script = "cd $HIGHWATER_DIR; touch c a d b $(mktemp); echo $(ls -f); stat -f -c '%a %S' .";
     assert_eq!(repeats(&shell(script), 1), ". .. a b c d\n16777216 4096\n");
+}
+
+/// Starts a script in a folder in which Highwater saves `app-seed-N.json`.
+fn start_beside_saved_files(folder: &Path, script: &str) -> World {
+    let mut world = World::start(shell("true"), 1).unwrap();
+    world.restart(|launch| {
+        launch.command = shell(script);
+        launch.working_dir = folder.to_owned();
+        launch.unlisted = vec![NumberedName { prefix: "app-seed-".to_owned(), suffix: ".json".to_owned() }];
+    });
+    world
+}
+
+#[test]
+fn only_saved_files_in_the_working_directory_are_unlisted_and_they_can_be_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let listed =
+        ["app-seed-.json", "app-seed-01.json", "app-seed-1.csv", "db-seed-1.json", "sub/app-seed-1.json"];
+    fs::create_dir(folder.path().join("sub")).unwrap();
+    for name in listed.into_iter().chain(["app-seed-1.json", "app-seed-200.json"]) {
+        fs::write(folder.path().join(name), "saved").unwrap();
+    }
+
+    let world = start_beside_saved_files(folder.path(), "echo *.* sub/*; cat app-seed-1.json").finish();
+    assert_eq!(world.printed, format!("{}\nsaved", listed.join(" ")));
+}
+
+#[test]
+fn saving_a_file_does_not_change_the_time_of_the_working_directory() {
+    const LONG_AGO: u64 = 1_000_000_000;
+    const IN_ANOTHER_RUN: u64 = 1_700_000_042;
+    let script = "stat -c %Y .; sleep 5; stat -c %Y .; touch own; sleep 5; stat -c %Y .";
+
+    for (on_disk, seen) in [(LONG_AGO, 1_700_000_000), (IN_ANOTHER_RUN, IN_ANOTHER_RUN)] {
+        let folder = tempfile::tempdir().unwrap();
+        File::open(folder.path()).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(on_disk)).unwrap();
+        let mut world = start_beside_saved_files(folder.path(), script);
+
+        // One file is saved during each sleep.
+        for (seconds, name) in [(2, "app-seed-1.json"), (7, "app-seed-2.json")] {
+            assert_eq!(world.run(seconds * SECOND), Ok(None));
+            fs::write(folder.path().join(name), "").unwrap();
+        }
+        assert_eq!(world.finish().printed, format!("{seen}\n{seen}\n1700000005\n"));
+    }
 }
 
 #[test]

@@ -71,6 +71,7 @@ impl World {
             command,
             env: Vec::new(),
             working_dir: "/".into(),
+            unlisted: Vec::new(),
             state_dir: state_dir.path().into(),
             host_name: "program".to_owned(),
             address: Ipv4Addr::new(10, 0, 0, 2),

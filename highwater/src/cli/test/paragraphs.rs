@@ -167,11 +167,7 @@ impl Summary<'_> {
         text.extend((!saved.setting.is_empty()).then(|| hanging("  setting: ", &saved.setting)));
         if let Some(reproduce) = self.reproduce(saved.seed) {
             if !saved.output.is_empty() {
-                let _ = writeln!(
-                    text,
-                    "  output: {}",
-                    self.setup.options.file_name(saved.seed).with_extension("log").display()
-                );
+                let _ = writeln!(text, "  output: {}", self.setup.options.log_name(saved.seed).display());
             }
             let _ =
                 writeln!(text, "  {}{reproduce}", if saved.is_rejected { "to see the run: " } else { "" });

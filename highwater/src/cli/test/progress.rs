@@ -79,7 +79,8 @@ impl Listener for Progress<'_> {
     /// A failure's scenario goes to the current directory, where its program starts.
     fn on_run(&mut self, test: &Test, line: &RunSummary, record: &RunRecord) -> Result<(), String> {
         let path = test.setup.options.file_name(line.seed);
-        let written = record.saved.as_ref().map(|saved| save(saved, &path));
+        let log = test.setup.options.log_name(line.seed);
+        let written = record.saved.as_ref().map(|saved| save(saved, &path, &log));
         let own_plan = Plan { scenario: path.display().to_string(), ..test.plan.clone() };
         let is_written = written.as_ref().is_some_and(Result::is_ok);
         self.unwritten.extend(written.and_then(Result::err).map(|error| (line.seed, error)));
@@ -130,8 +131,8 @@ fn warn_of_shared_state(bar: ProgressBar, test: &Test) -> Ticker {
     })
 }
 
-/// Writes the scenario of a run to `path`, and the output of its programs beside it.
-fn save(saved: &SavedRun, path: &Path) -> Result<(), String> {
+/// Writes the scenario of a run to `path`, and the output of its programs to `log`.
+fn save(saved: &SavedRun, path: &Path, log: &Path) -> Result<(), String> {
     let failure = |path: &Path, error: std::io::Error| {
         let help = "run the test in a directory that you can write to";
         format!("error: {} cannot be written: {error}\n  = help: {help}", path.display())
@@ -141,6 +142,5 @@ fn save(saved: &SavedRun, path: &Path) -> Result<(), String> {
         return Ok(());
     }
 
-    let log = path.with_extension("log");
-    write::log(&log, &saved.output).map_err(|error| failure(&log, error))
+    write::log(log, &saved.output).map_err(|error| failure(log, error))
 }

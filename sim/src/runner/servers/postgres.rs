@@ -117,6 +117,7 @@ impl Recipe {
             command,
             builtin: None,
             dir: self.dir.clone(),
+            unlisted: Vec::new(),
             env: Default::default(),
             aliases: Vec::new(),
             options,

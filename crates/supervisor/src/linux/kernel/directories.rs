@@ -66,6 +66,10 @@ impl Kernel {
 
     fn list(&mut self, call: &Call, path: &Path, directory: &Metadata) -> io::Result<Listing> {
         let mut entries = self.unwatched(|| read_entries(path))?;
+        if self.save_dir.is(directory) {
+            entries.retain(|name, _| !self.is_unlisted(name));
+        }
+
         let name = path.read_link()?;
         let own = Entry { inode: directory.ino(), kind: DT_DIR };
         if let Some(temp_dir) = self.temp_dirs.name_of(directory) {

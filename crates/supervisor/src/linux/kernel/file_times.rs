@@ -3,6 +3,7 @@
 //! After a program has changed a file, the supervisor stores the virtual time in the real file. So it holds across
 //! renames and restarts, and other programs see it too. Files from before the run keep their real times, by which
 //! Python validates its bytecode and a JVM its class archive. A file has one time, that of its last modification.
+//! The [working directory](super::save_dir) never shows a real time.
 
 #![expect(non_upper_case_globals, reason = "libc names the system calls in lower case")]
 
@@ -58,7 +59,9 @@ impl Change {
 impl Kernel {
     /// Returns the seconds and nanoseconds that a program sees as a file's time.
     pub(super) fn file_time(&self, file: &Metadata) -> [u64; 2] {
-        if self.has_real_time(file) {
+        if self.save_dir.is(file) {
+            self.save_dir_time(file)
+        } else if self.has_real_time(file) {
             self.start_of_run()
         } else {
             [file.mtime() as u64, file.mtime_nsec() as u64]
@@ -149,6 +152,10 @@ impl Kernel {
         if !has_time || !self.has_real_time(&file) {
             return;
         }
+        if self.save_dir.is(&file) {
+            self.save_dir.note_change(wall);
+        }
+
         let stored = self.unwatched(|| sys::fs::set_modified(path, wall, follows_link));
         if stored.is_err_and(|error| error.raw_os_error() == Some(EPERM)) {
             self.differs(

@@ -99,7 +99,7 @@ impl Kernel {
             .filter(|path| !is_really_that_old && !path.starts_with(&self.launch.state_dir))
     }
 
-    fn is_virtual_time(&self, seconds: i64) -> bool {
+    pub(super) fn is_virtual_time(&self, seconds: i64) -> bool {
         let [start, _] = self.start_of_run();
         seconds.abs_diff(start as i64) <= VIRTUAL_TIME_SPAN
     }

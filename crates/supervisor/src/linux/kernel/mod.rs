@@ -29,6 +29,7 @@ mod poll;
 mod posix_timers;
 mod process;
 mod run;
+mod save_dir;
 mod signal;
 mod socket;
 mod socket_address;
@@ -127,6 +128,7 @@ pub struct Kernel {
     files: Files,
     ipc: ipc::Ipc,
     temp_dirs: temp_dirs::TempDirs,
+    save_dir: save_dir::SaveDir,
     leftovers: leftovers::Leftovers,
     /// The real seconds and nanoseconds at which the instance's directory was created.
     real_start: (i64, i64),
@@ -178,6 +180,7 @@ impl Kernel {
             files: Files::default(),
             ipc: ipc::Ipc::default(),
             temp_dirs: temp_dirs::TempDirs::new(&launch.working_dir),
+            save_dir: save_dir::SaveDir::new(&launch),
             leftovers: leftovers::Leftovers::default(),
             real_start,
             hosts: String::new(),

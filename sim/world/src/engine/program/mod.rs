@@ -19,6 +19,7 @@ mod inspection;
 pub mod leftovers;
 pub mod node;
 mod node_disk;
+pub mod saved_files;
 mod sockets;
 mod state_dir;
 mod writes;
@@ -29,7 +30,9 @@ use std::sync::Arc;
 
 use broker_core::disk::{DiskError, Ticket};
 use supervisor::Supervisor;
-use supervisor::protocol::{self, ExitStatus, Input, Launch, NodeFiles, Output, Resume, ThreadDelays};
+use supervisor::protocol::{
+    self, ExitStatus, Input, Launch, NodeFiles, NumberedName, Output, Resume, ThreadDelays,
+};
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
@@ -67,6 +70,8 @@ pub struct ProgramSpec {
     pub command: Vec<String>,
     /// The working directory, relative to the scenario's folder.
     pub dir: Option<String>,
+    /// The [`saved_files`] that listings of the working directory leave out.
+    pub unlisted: Vec<NumberedName>,
     /// The variables that the scenario sets.
     pub env: SortedMap<String, String>,
     /// The content of [`builtin::CONFIG_FILE`], for a built-in program.
@@ -304,6 +309,7 @@ impl World {
             command: spec.command.clone(),
             env: spec.environment(&brokers.join(","), Path::new(protocol::STATE_DIR)),
             working_dir: spec.working_dir(),
+            unlisted: spec.unlisted.clone(),
             terminal: !spec.options.prints_data && !spec.options.is_server,
             unprivileged: spec.options.is_server,
             state_dir: state_dir.path().to_owned(),

@@ -1,0 +1,55 @@
+//! The working directory, if Highwater saves [files](Launch::unlisted) in it that a program must not notice.
+//!
+//! A file can be saved at any moment, because other runs end meanwhile. That adds an entry, and it gives the directory
+//! a real time, at which Python would list the directory again. So a program sees neither.
+
+use std::cell::Cell;
+use std::ffi::OsStr;
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+
+use super::Kernel;
+use super::metadata::{Inode, inode};
+use super::time::split;
+use crate::protocol::Launch;
+
+pub struct SaveDir {
+    inode: Option<Inode>,
+    /// The time that the program has last seen or caused. It stays when a saved file replaces the one on the disk.
+    time: Cell<Option<[u64; 2]>>,
+}
+
+impl SaveDir {
+    pub fn new(launch: &Launch) -> SaveDir {
+        let directory = launch.working_dir.metadata().ok().filter(|_| !launch.unlisted.is_empty());
+        SaveDir { inode: directory.as_ref().map(inode), time: Cell::new(None) }
+    }
+
+    pub fn is(&self, file: &Metadata) -> bool {
+        self.inode == Some(inode(file))
+    }
+
+    /// Notes that the program has changed the directory at a virtual time.
+    pub fn note_change(&self, wall: u64) {
+        self.time.set(Some(split(wall, 1)));
+    }
+}
+
+impl Kernel {
+    /// Whether listings of the directory leave out an entry.
+    pub(super) fn is_unlisted(&self, name: &OsStr) -> bool {
+        name.to_str().is_some_and(|name| self.launch.unlisted.iter().any(|unlisted| unlisted.matches(name)))
+    }
+
+    /// Returns the time that the program sees as the directory's.
+    pub(super) fn save_dir_time(&self, directory: &Metadata) -> [u64; 2] {
+        // A virtual time comes from a program, which may be another one.
+        let time = if self.is_virtual_time(directory.mtime()) {
+            [directory.mtime() as u64, directory.mtime_nsec() as u64]
+        } else {
+            self.save_dir.time.get().unwrap_or_else(|| self.start_of_run())
+        };
+        self.save_dir.time.set(Some(time));
+        time
+    }
+}
