@@ -30,8 +30,8 @@ pub struct Launch {
     /// `PYTHONDONTWRITEBYTECODE`.
     pub env: Vec<(String, String)>,
     pub working_dir: PathBuf,
-    /// The files that Highwater saves in `working_dir`, even during the run. Listings leave them out, and saving one
-    /// does not change the time that the program sees as the directory's.
+    /// The names under which Highwater may save files in `working_dir`, even during the run. Listings leave them out.
+    /// If there are any, the program does not see the directory's real time either.
     pub unlisted: Vec<NumberedName>,
     /// The real directory behind `HIGHWATER_DIR`. Its name differs between runs, so the program sees a fixed path instead.
     pub state_dir: PathBuf,

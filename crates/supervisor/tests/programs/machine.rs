@@ -100,6 +100,13 @@ fn saving_a_file_does_not_change_the_time_of_the_working_directory() {
 }
 
 #[test]
+fn the_working_directory_keeps_a_time_that_the_program_chooses() {
+    let folder = tempfile::tempdir().unwrap();
+    let world = start_beside_saved_files(folder.path(), "touch -d @1500000000 .; stat -c %Y .").finish();
+    assert_eq!(world.printed, "1500000000\n");
+}
+
+#[test]
 fn files_that_a_program_does_not_change_keep_their_real_times() {
     let script = "cd $HIGHWATER_DIR; cat file; ls -l; : >>file; echo a 1<file; mkdir file; rm absent; true";
     let mut world = World::start(shell(script), 1).unwrap();

@@ -3,7 +3,7 @@
 //! After a program has changed a file, the supervisor stores the virtual time in the real file. So it holds across
 //! renames and restarts, and other programs see it too. Files from before the run keep their real times, by which
 //! Python validates its bytecode and a JVM its class archive. A file has one time, that of its last modification.
-//! The [working directory](super::save_dir) never shows a real time.
+//! The [working directory](super::save_dir) of a scenario's program has further rules.
 
 #![expect(non_upper_case_globals, reason = "libc names the system calls in lower case")]
 
@@ -56,6 +56,11 @@ impl Change {
     }
 }
 
+/// Returns the seconds and nanoseconds of a real file's last modification.
+pub fn time_on_disk(file: &Metadata) -> [u64; 2] {
+    [file.mtime() as u64, file.mtime_nsec() as u64]
+}
+
 impl Kernel {
     /// Returns the seconds and nanoseconds that a program sees as a file's time.
     pub(super) fn file_time(&self, file: &Metadata) -> [u64; 2] {
@@ -64,7 +69,7 @@ impl Kernel {
         } else if self.has_real_time(file) {
             self.start_of_run()
         } else {
-            [file.mtime() as u64, file.mtime_nsec() as u64]
+            time_on_disk(file)
         }
     }
 
@@ -147,15 +152,16 @@ impl Kernel {
     /// Replaces the time that the host's kernel has just given a file. One that the program has chosen stays.
     fn store_time(&mut self, path: &Path, wall: u64, follows_link: bool) {
         let Ok(file) = (if follows_link { path.metadata() } else { path.symlink_metadata() }) else { return };
+        if self.save_dir.is(&file) {
+            let time = if self.has_real_time(&file) { split(wall, 1) } else { time_on_disk(&file) };
+            self.save_dir.note_time(time);
+        }
+
         let has_time =
             file.is_file() || file.is_symlink() || file.is_dir() && self.temp_dirs.name_of(&file).is_none();
         if !has_time || !self.has_real_time(&file) {
             return;
         }
-        if self.save_dir.is(&file) {
-            self.save_dir.note_change(wall);
-        }
-
         let stored = self.unwatched(|| sys::fs::set_modified(path, wall, follows_link));
         if stored.is_err_and(|error| error.raw_os_error() == Some(EPERM)) {
             self.differs(

@@ -1,7 +1,8 @@
-//! The working directory, if Highwater saves [files](Launch::unlisted) in it that a program must not notice.
+//! The working directory of a scenario's program, in which Highwater may save [files](Launch::unlisted).
 //!
 //! A file can be saved at any moment, because other runs end meanwhile. That adds an entry, and it gives the directory
-//! a real time, at which Python would list the directory again. So a program sees neither.
+//! a real time, at which Python would list the directory again. So listings leave the entry out, and the program keeps
+//! the time that it knew. It misses another program's change if a save comes before it looks.
 
 use std::cell::Cell;
 use std::ffi::OsStr;
@@ -9,13 +10,13 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 
 use super::Kernel;
+use super::file_times::time_on_disk;
 use super::metadata::{Inode, inode};
-use super::time::split;
 use crate::protocol::Launch;
 
 pub struct SaveDir {
     inode: Option<Inode>,
-    /// The time that the program has last seen or caused. It stays when a saved file replaces the one on the disk.
+    /// The time that the program has last seen or caused. It stays when a save gives the directory a real time.
     time: Cell<Option<[u64; 2]>>,
 }
 
@@ -29,9 +30,9 @@ impl SaveDir {
         self.inode == Some(inode(file))
     }
 
-    /// Notes that the program has changed the directory at a virtual time.
-    pub fn note_change(&self, wall: u64) {
-        self.time.set(Some(split(wall, 1)));
+    /// Notes that the program has given the directory a time.
+    pub fn note_time(&self, time: [u64; 2]) {
+        self.time.set(Some(time));
     }
 }
 
@@ -45,11 +46,11 @@ impl Kernel {
     pub(super) fn save_dir_time(&self, directory: &Metadata) -> [u64; 2] {
         // A virtual time comes from a program, which may be another one.
         let time = if self.is_virtual_time(directory.mtime()) {
-            [directory.mtime() as u64, directory.mtime_nsec() as u64]
+            time_on_disk(directory)
         } else {
             self.save_dir.time.get().unwrap_or_else(|| self.start_of_run())
         };
-        self.save_dir.time.set(Some(time));
+        self.save_dir.note_time(time);
         time
     }
 }
