@@ -54,6 +54,9 @@ fn listings_are_sorted_and_disks_have_a_fixed_size() {
     assert_eq!(repeats(&shell(script), 1), ". .. a b c d\n16777216 4096\n");
 }
 
+/// A real time, in seconds, that no run has.
+const LONG_AGO: u64 = 1_000_000_000;
+
 /// Starts a script in a folder in which Highwater saves `app-seed-N.json`.
 fn start_beside_saved_files(folder: &Path, script: &str) -> World {
     let mut world = World::start(shell("true"), 1).unwrap();
@@ -81,7 +84,6 @@ fn only_saved_files_in_the_working_directory_are_unlisted_and_they_can_be_read()
 
 #[test]
 fn saving_a_file_does_not_change_the_time_of_the_working_directory() {
-    const LONG_AGO: u64 = 1_000_000_000;
     const IN_ANOTHER_RUN: u64 = 1_700_000_042;
     let script = "stat -c %Y .; sleep 5; stat -c %Y .; touch own; sleep 5; stat -c %Y .";
 
@@ -100,10 +102,27 @@ fn saving_a_file_does_not_change_the_time_of_the_working_directory() {
 }
 
 #[test]
-fn the_working_directory_keeps_a_time_that_the_program_chooses() {
-    let folder = tempfile::tempdir().unwrap();
-    let world = start_beside_saved_files(folder.path(), "touch -d @1500000000 .; stat -c %Y .").finish();
-    assert_eq!(world.printed, "1500000000\n");
+fn the_working_directory_shows_a_time_that_the_program_chooses_and_never_its_real_one() {
+    let cases = [
+        ("touch -d @1500000000 .", 1_500_000_000),
+        ("touch -d @1000000000 .", LONG_AGO),
+        ("sleep 5; touch .", 1_700_000_005),
+        ("sleep 5; touch -m .", 1_700_000_005),
+        // These leave the directory's time on the disk as it was.
+        ("touch -a .", 1_700_000_000),
+        ("touch -a -d @1500000000 .", 1_700_000_000),
+        ("echo >link", 1_700_000_000),
+    ];
+
+    for (command, seen) in cases {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("sub")).unwrap();
+        std::os::unix::fs::symlink("sub/absent", folder.path().join("link")).unwrap();
+        File::open(folder.path()).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(LONG_AGO)).unwrap();
+
+        let world = start_beside_saved_files(folder.path(), &format!("{command}; stat -c %Y .")).finish();
+        assert_eq!(world.printed, format!("{seen}\n"), "after {command}");
+    }
 }
 
 #[test]

@@ -61,6 +61,23 @@ pub fn time_on_disk(file: &Metadata) -> [u64; 2] {
     [file.mtime() as u64, file.mtime_nsec() as u64]
 }
 
+fn metadata_of(path: &Path, follows_link: bool) -> Option<Metadata> {
+    if follows_link { path.metadata().ok() } else { path.symlink_metadata().ok() }
+}
+
+/// Whether a call names a modification time. The others ask for the current time, or leave it as it is.
+fn chooses_time(call: &Call) -> Result<bool> {
+    Ok(match call.number {
+        SYS_utime | SYS_utimes => call.args[1] != 0,
+        SYS_futimesat => call.args[2] != 0,
+        SYS_utimensat if call.args[2] != 0 => {
+            let [_, _, _, modified_nanos] = call.memory.read_words(call.args[2])?;
+            !matches!(modified_nanos as i64, UTIME_NOW | UTIME_OMIT)
+        }
+        _ => false,
+    })
+}
+
 impl Kernel {
     /// Returns the seconds and nanoseconds that a program sees as a file's time.
     pub(super) fn file_time(&self, file: &Metadata) -> [u64; 2] {
@@ -136,6 +153,9 @@ impl Kernel {
             }
             Change::File => {
                 let names_link = call.number == SYS_utimensat && call.int(3) & AT_SYMLINK_NOFOLLOW != 0;
+                if chooses_time(call)? {
+                    self.keep_chosen_time(&paths[0], !names_link);
+                }
                 self.store_time(&paths[0], wall, !names_link)
             }
             Change::Creation => self.store_time(&paths[0], wall, false),
@@ -149,19 +169,25 @@ impl Kernel {
         Ok(result)
     }
 
+    /// Notes the time that the program has just chosen for a file, if that is its working directory.
+    fn keep_chosen_time(&self, path: &Path, follows_link: bool) {
+        if let Some(directory) = metadata_of(path, follows_link).filter(|file| self.save_dir.is(file)) {
+            self.save_dir.note_time(time_on_disk(&directory));
+        }
+    }
+
     /// Replaces the time that the host's kernel has just given a file. One that the program has chosen stays.
     fn store_time(&mut self, path: &Path, wall: u64, follows_link: bool) {
-        let Ok(file) = (if follows_link { path.metadata() } else { path.symlink_metadata() }) else { return };
-        if self.save_dir.is(&file) {
-            let time = if self.has_real_time(&file) { split(wall, 1) } else { time_on_disk(&file) };
-            self.save_dir.note_time(time);
-        }
-
+        let Some(file) = metadata_of(path, follows_link) else { return };
         let has_time =
             file.is_file() || file.is_symlink() || file.is_dir() && self.temp_dirs.name_of(&file).is_none();
         if !has_time || !self.has_real_time(&file) {
             return;
         }
+        if self.save_dir.is(&file) {
+            self.save_dir.note_time(split(wall, 1));
+        }
+
         let stored = self.unwatched(|| sys::fs::set_modified(path, wall, follows_link));
         if stored.is_err_and(|error| error.raw_os_error() == Some(EPERM)) {
             self.differs(
