@@ -24,6 +24,12 @@ def invoice(message: Message) -> str:
     return json.dumps({"order": order["id"], "cents": order["amount"] * 120})
 
 
+def assign_committed(_: Consumer, partitions: list[TopicPartition]) -> None:
+    # librdkafka's own lookup can ignore the committed offsets, if the group rebalances while a transaction holds them.
+    # The timeout matters: a consumer that is closing gets no response.
+    consumer.assign(consumer.committed(partitions, timeout=30))
+
+
 def fill_batch() -> None:
     deadline = time.monotonic() + 0.5
     while not batch or time.monotonic() < deadline:
@@ -51,7 +57,7 @@ def send_offsets() -> None:
 
 
 producer.init_transactions()
-consumer.subscribe(["orders"], on_revoke=lambda *_: batch.clear())
+consumer.subscribe(["orders"], on_assign=assign_committed, on_revoke=lambda *_: batch.clear())
 with contextlib.closing(consumer):
     while True:
         fill_batch()

@@ -136,7 +136,37 @@ pub fn library_bug(run: &Run) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use wire::{ApiKey, ErrorCode};
+    use world::intercept::Api;
+
     use super::*;
+    use crate::faults::FaultKind;
+    use crate::faults::outcome::Outcome;
+    use crate::faults::point::Point;
+
+    #[test]
+    fn librdkafka_is_blamed_for_a_refetch_only_after_unstable_offsets_and_a_rebalance() {
+        let is_blamed = |faults: &[&Fault]| {
+            let finding = Finding {
+                name: "duplicate-result".to_owned(),
+                diagnoses: vec![ProgramDiagnosis::RefetchedAfterCommit],
+                faults: faults.iter().copied().cloned().collect(),
+                libraries: vec!["confluent-kafka-python 2.16.2-rdkafka-2.16.0".to_owned()],
+                ..Finding::default()
+            };
+            LIBRARY_BUGS.iter().any(|bug| !bug.library.is_empty() && bug.matches(&finding))
+        };
+
+        let api = Api::Kafka(ApiKey::OffsetFetch);
+        let point = Point { api, from: "billing".to_owned(), to: None, topic: None };
+        let unstable = Fault::at(point, Outcome::Error(ErrorCode::UNSTABLE_OFFSET_COMMIT));
+        let setup = crate::setup::tests::setup("--from a --to b").unwrap();
+        let rebalance = setup.named_fault(FaultKind::Rebalance, 0);
+
+        assert!(is_blamed(&[&unstable, &rebalance]));
+        assert!(!is_blamed(&[&unstable]));
+        assert!(!is_blamed(&[&rebalance]));
+    }
 
     #[test]
     fn each_bug_of_a_library_is_narrow_enough_not_to_name_a_program_s_own_mistake() {
