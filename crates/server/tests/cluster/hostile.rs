@@ -45,21 +45,29 @@ fn wait_until_closed(mut stream: &TcpStream) {
     }
 }
 
+/// Returns whether the server has closed a non-blocking connection.
+fn is_closed(mut stream: &TcpStream) -> bool {
+    match stream.read(&mut [0]) {
+        Ok(read) => read == 0,
+        Err(error) => error.kind() != ErrorKind::WouldBlock,
+    }
+}
+
 /// Sends a 100-byte request one byte at a time, until the server closes the connection.
 fn drip(port: u16) {
-    let all: Vec<TcpStream> = (0..CONNECTIONS_PER_KIND).map(|_| connect(port)).collect();
-    all.iter().for_each(|stream| stream.set_read_timeout(Some(PAUSE / CONNECTIONS_PER_KIND as u32)).unwrap());
-    let mut open: Vec<&TcpStream> = all.iter().collect();
+    let mut open: Vec<TcpStream> = (0..CONNECTIONS_PER_KIND).map(|_| connect(port)).collect();
+    open.iter().for_each(|stream| stream.set_nonblocking(true).unwrap());
+
     for byte in [0, 0, 0, 100].into_iter().chain([0; 96]) {
-        open.retain_mut(|stream| {
-            let ended = match stream.read(&mut [0]) {
-                Ok(read) => read == 0,
-                Err(error) => !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut),
-            };
-            !ended && stream.write_all(&[byte]).is_ok()
-        });
+        open.retain_mut(|stream| !is_closed(stream) && stream.write_all(&[byte]).is_ok());
+        if open.is_empty() {
+            return;
+        }
+        // One pause for each round makes the loop last long enough even if few connections remain. A full listen
+        // backlog can delay a connect by a second or more, and that connection's idle timeout then expires later too.
+        std::thread::sleep(PAUSE);
     }
-    assert!(open.is_empty(), "{} slow connections were never closed", open.len());
+    panic!("{} slow connections were never closed", open.len());
 }
 
 #[test]
