@@ -136,7 +136,7 @@ export class SessionConnection {
     // A request that was given up may still be at work on the old name.
     const session = `${Date.now()}-${Math.random()}`;
     await this.send({ session, start: this.start, wants: "nothing" });
-    for (let after = 0; after < this.inputs.length; ) {
+    for (let after = 0; after < this.inputs.length;) {
       let [end, chars] = [after + 1, JSON.stringify(this.inputs[after]).length];
       for (; end < this.inputs.length; end++) {
         chars += JSON.stringify(this.inputs[end]).length;

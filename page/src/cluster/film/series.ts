@@ -11,7 +11,7 @@ export function latest<T extends Timed>(events: readonly T[] | undefined, at: Mi
   if (events === undefined) return undefined;
   // Not `upperBound`, whose callback cannot be inlined.
   let low = 0;
-  for (let high = events.length; low < high; ) {
+  for (let high = events.length; low < high;) {
     const middle = (low + high) >> 1;
     if (events[middle].at <= at) low = middle + 1;
     else high = middle;
