@@ -26,6 +26,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  *
  * <p>The arguments are the kind, and then Kafka's settings as NAME=VALUE. System properties have the scenario's keys.
  * Standard output has what only the application knows, in the lines that sim/src/observer/stand_ins.rs describes.
+ *
+ * <p>This file stays valid for Java 17: it is compiled with the user's JDK, which may be any that Kafka supports.
  */
 public final class ScenarioClient {
     private static final CountDownLatch ENDED = new CountDownLatch(1);
