@@ -1,5 +1,6 @@
 """Sockets within one program. See test_kernel.py."""
 
+import ctypes
 import errno
 import multiprocessing
 import os
@@ -8,6 +9,8 @@ import socket
 import stat
 import struct
 from collections.abc import Callable
+
+MFD_CLOEXEC = 1
 
 
 def outcome(call: Callable[[], object]) -> object:
@@ -81,7 +84,8 @@ def probe_peer_credentials() -> object:
 
 def probe_passed_descriptors() -> object:
     (sender, receiver), (client, server), (reader, writer) = socket.socketpair(), tcp_pair(), os.pipe()
-    memory = os.memfd_create("shared")
+    # A Python that was built for an old C library, such as conda-forge's, has no os.memfd_create.
+    memory = ctypes.CDLL(None).memfd_create(b"shared", MFD_CLOEXEC)
     os.write(memory, b"memory")
     os.lseek(memory, 3, os.SEEK_SET)
     sent = [server.detach(), writer, memory]
