@@ -17,8 +17,6 @@ in a copy of the current directory that has only these. The same build of `highw
 
 # Ray sends the functions of this script to the workers, but not the modules that it imports. So it is one file.
 
-from __future__ import annotations
-
 import argparse
 import collections
 import hashlib
@@ -302,7 +300,7 @@ def record(job: Job, file: pathlib.Path, has_results: bool) -> None:
     if has_results:
         try:
             before = dict(json.loads(file.read_text()))
-        except (FileNotFoundError, ValueError, TypeError):
+        except FileNotFoundError, ValueError, TypeError:
             # Earlier releases wrote no record. The merge checks the scenario and options of such a sweep.
             before = {} if job.folder else now
         changed = sorted(key for key in now.keys() | before.keys() if now.get(key) != before.get(key))

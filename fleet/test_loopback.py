@@ -5,7 +5,7 @@ One worker is killed during the sweep; the digest must still equal that of a ser
 
     fleet/test_loopback.py [path of highwater] [SCENARIO] [A..B]
 
-Needs Ray (`pip install ray`). Times out after ten minutes.
+Needs Python 3.14 and Ray (`pip install ray`). Times out after ten minutes.
 """
 
 import functools

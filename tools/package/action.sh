@@ -61,8 +61,9 @@ fetch() { curl --fail --silent --show-error --location --retry 2 --connect-timeo
 
 install() {
   if [ -n "${WHEEL:-}" ]; then
-    # --target also works where the system's Python accepts no packages.
-    PIP_ROOT_USER_ACTION=ignore python3 -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$folder" "$WHEEL" ||
+    # --target also works where the system's Python accepts no packages. Its version does not matter, since only the binary is used.
+    PIP_ROOT_USER_ACTION=ignore python3 -m pip install --quiet --disable-pip-version-check --no-deps --ignore-requires-python \
+      --upgrade --target "$folder" "$WHEEL" ||
       fail "the wheel cannot be installed"
   elif ! "$program" --version 2>/dev/null; then
     command -v cargo >/dev/null || fail "cargo is missing: install Rust in an earlier step, or give a wheel"

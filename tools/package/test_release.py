@@ -33,7 +33,7 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     shutil.copytree(HERE, "tools/package")
-    Path("Cargo.toml").write_text('version = "1.2.3"\n')
+    Path("Cargo.toml").write_text('[workspace.package]\nversion = "1.2.3"\n')
     Path("CHANGELOG.md").write_text("## 1.2.3 (2026-01-01)\nSee [faults](docs/faults.md).\n## 1.2.2\nOlder.\n")
     mock("gh", 'printf "%s\\n" "$@" >arguments\ncat >notes')
     subprocess.run(["git", "init", "-q"], check=True)

@@ -3,6 +3,7 @@
 pytest loads this module in every run. So it has no options, and imports `highwater` only for a test that needs it.
 """
 
+# The annotations name `highwater`, so they must stay unevaluated when pytest inspects a signature.
 from __future__ import annotations
 
 import sys
@@ -39,7 +40,7 @@ def kafka_cluster(request: pytest.FixtureRequest) -> Iterator[highwater.Cluster]
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     """Adds to a failure the events of each cluster that the test got from a fixture, also from one of its own."""
     outcome = yield
     module = sys.modules.get("highwater._cluster")

@@ -1,7 +1,5 @@
 """The plug-in, seen from outside: each test runs pytest on a small project."""
 
-from __future__ import annotations
-
 import json
 import os
 import pathlib
@@ -64,7 +62,7 @@ def is_running(pid: int) -> bool:
     """False also for a zombie, which a container without an init process never reaps."""
     try:
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -1,7 +1,5 @@
 """The cluster as a test sees it. Each method sends a step of the scenario format (docs/format.md)."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re
@@ -9,15 +7,12 @@ import shutil
 import warnings
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import Any, Literal, Self, Unpack, cast
 
 from ._control import Control, EventStream
 from ._errors import CheckFailed, ClusterError, HighwaterWarning
 from ._process import Process, find_binary
 from ._types import Direction, Duration, Event, Hosts, Partition, Role, Settings, State, duration, hosts, present, select, setting
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 # pytest leaves this file out of tracebacks, so that a failure points at the line of the test.
 __tracebackhide__ = True

@@ -1,7 +1,5 @@
 """The client of the control API (docs/fixtures.md). It uses `http.client`, which knows no proxy variables."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Exceptions. What a test should report as its failure is an `AssertionError`; a wrong use or a broken cluster is not."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -1,7 +1,5 @@
 """Finds the binary, and starts and ends `highwater up`."""
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import json
@@ -85,7 +83,7 @@ class Process:
             raise ClusterError(self.ending() or "highwater closed its output before it was ready")
         try:
             return dict(json.loads(line))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise ClusterError(f"expected a line of JSON from highwater, found {line[:200]!r}") from None
 
     def stderr(self) -> str:

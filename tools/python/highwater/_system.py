@@ -5,8 +5,6 @@ can remove its directory. `OutputFile` takes a child's output: it never fills up
 behind. Reading it leaves the offset of `writer` alone, which the child shares.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

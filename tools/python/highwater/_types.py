@@ -1,21 +1,18 @@
 """The types of arguments and results, and their conversion to the scenario format."""
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, TypedDict, Union
+from typing import Any, Literal, NotRequired, TypedDict
 
 FIRST_CONTROLLER_ID = 101
 
-# These aliases are evaluated, and Python 3.9 has no `|` for types.
-Duration = Union[float, str, datetime.timedelta]
+type Duration = float | str | datetime.timedelta
 """Seconds, a `timedelta`, or a text such as "200ms"."""
-Host = Union[str, int, Mapping[str, str]]
-Hosts = Union[Host, Sequence[Host]]
+type Host = str | int | Mapping[str, str]
+type Hosts = Host | Sequence[Host]
 """A node's name or id, a `client.id`, a role such as `{"leader_of": "orders-0"}`, or a list of them."""
-Settings = Mapping[str, Union[str, float, bool]]
-Direction = Literal["both", "forth", "back"]
+type Settings = Mapping[str, str | float | bool]
+type Direction = Literal["both", "forth", "back"]
 
 
 class Role(TypedDict, total=False):
@@ -79,16 +76,13 @@ class State(TypedDict):
     intercepts: list[dict[str, Any]]
 
 
-class _EventDetails(TypedDict, total=False):
-    name: str
-    partition: str
-
-
-class Event(_EventDetails):
+class Event(TypedDict):
     at_seconds: float
     who: str
     kind: str
     text: str
+    name: NotRequired[str]
+    partition: NotRequired[str]
 
 
 def duration(value: Duration) -> str:
