@@ -75,7 +75,7 @@ runs:
     - name: Get the binary from the cache
       id: cache
       if: inputs.wheel == '' && steps.release.outputs.found != 'true'
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         path: ${{ steps.binary.outputs.program }}
         key: ${{ steps.binary.outputs.key }}
@@ -89,7 +89,7 @@ runs:
     # Save before the sweep, so that a failed sweep does not force a rebuild next time.
     - name: Keep the binary in the cache
       if: inputs.wheel == '' && steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         path: ${{ steps.binary.outputs.program }}
         key: ${{ steps.binary.outputs.key }}

@@ -16,7 +16,7 @@ jobs:
     outputs:
       jobs: ${{ steps.table.outputs.jobs }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - id: table
         run: |
@@ -36,7 +36,7 @@ jobs:
     timeout-minutes: 360
     steps:
       # Cargo cannot fetch from a shallow clone, and two checks use this one as a git source.
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/setup
         with: { cache: "${{ matrix.job }}" }

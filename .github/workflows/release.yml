@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - if: github.event_name == 'push'
         run: tools/package/release check-tag "$GITHUB_REF_NAME"
@@ -38,12 +38,12 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
         with: { checks: "false" }
       - run: .ci/install musl-gcc groff
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { name: simulator, path: target/simulator }
       - run: tools/package/release packages target/package
         env:
@@ -64,11 +64,11 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
         with: { checks: "false" }
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { name: simulator, path: target/simulator }
       - run: tools/package/release packages target/package
         env:
@@ -85,12 +85,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
         with: { checks: "false" }
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends gcc-mingw-w64-x86-64 wine wine64
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { name: simulator, path: target/simulator }
       - run: tools/package/release windows target/package
         env:
@@ -103,11 +103,11 @@ jobs:
     runs-on: windows-2025
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-python@v6
-        with: { python-version: "3.11" }
-      - uses: actions/download-artifact@v7
+      - uses: actions/setup-python@v7
+        with: { python-version: "3.15" }
+      - uses: actions/download-artifact@v8
         with: { name: unchecked-windows, path: target/package }
       - run: tools/package/release check target/package
         shell: bash
@@ -123,9 +123,9 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with: { pattern: packages-*, merge-multiple: true, path: target/package }
       - run: tools/package/release checksums target/package
       - if: github.event_name == 'push'
