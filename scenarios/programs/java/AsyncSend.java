@@ -1,6 +1,3 @@
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -10,6 +7,8 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /**
  * Loses orders: send only queues an invoice, and the next poll commits the order whether or not it was written.
@@ -39,9 +38,9 @@ public final class AsyncSend {
         }
     }
 
-    private static ProducerRecord<String, String> invoice(ConsumerRecord<String, String> record) throws IOException {
+    private static ProducerRecord<String, String> invoice(ConsumerRecord<String, String> record) {
         JsonNode order = JSON.readTree(record.value());
-        JsonNode invoice = JSON.createObjectNode().put("order", order.get("id").asText()).put("cents", order.get("amount").asLong() * 120);
+        JsonNode invoice = JSON.createObjectNode().put("order", order.get("id").asString()).put("cents", order.get("amount").asLong() * 120);
         return new ProducerRecord<>("invoices", record.key(), invoice.toString());
     }
 }

@@ -1,6 +1,3 @@
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,6 +10,8 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /**
  * Writes an invoice for each order, at least once. Automatic commits are safe here: poll commits what the poll before
@@ -47,9 +46,9 @@ public final class Billing {
         }
     }
 
-    private static ProducerRecord<String, String> invoice(ConsumerRecord<String, String> record) throws IOException {
+    private static ProducerRecord<String, String> invoice(ConsumerRecord<String, String> record) {
         JsonNode order = JSON.readTree(record.value());
-        JsonNode invoice = JSON.createObjectNode().put("order", order.get("id").asText()).put("cents", order.get("amount").asLong() * 120);
+        JsonNode invoice = JSON.createObjectNode().put("order", order.get("id").asString()).put("cents", order.get("amount").asLong() * 120);
         return new ProducerRecord<>("invoices", record.key(), invoice.toString());
     }
 }

@@ -7,6 +7,7 @@
   <packaging>pom</packaging>
 
   <dependencies>
+    <!-- The release of Apache Kafka whose behaviour Highwater follows. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
@@ -27,7 +28,7 @@
       <artifactId>connect-mirror</artifactId>
       <version>4.3.1</version>
     </dependency>
-    <!-- The logging backend of Kafka's distribution, which the jars above leave out. -->
+    <!-- The logging backend, which the jars above leave out, in the version that this release's distribution has. -->
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-slf4j-impl</artifactId>

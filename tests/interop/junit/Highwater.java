@@ -1,10 +1,10 @@
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.*;
 import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.extension.*;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /** A new cluster for each test. It ends when its standard input closes, so also if the JVM is killed. */
 final class Highwater implements BeforeEachCallback, AfterEachCallback {
@@ -27,14 +27,14 @@ final class Highwater implements BeforeEachCallback, AfterEachCallback {
         process.waitFor();
     }
 
-    String bootstrap() { return ready.get("bootstrap").asText(); }
+    String bootstrap() { return ready.get("bootstrap").asString(); }
 
     /** Posts to "topics", "steps" or "check". Fails the test with Highwater's explanation. */
     JsonNode post(String path, String body) throws IOException, InterruptedException {
-        var request = HttpRequest.newBuilder(URI.create(ready.get("control").asText() + "/v1/" + path))
-            .header("Authorization", "Bearer " + ready.get("token").asText()).POST(HttpRequest.BodyPublishers.ofString(body));
+        var request = HttpRequest.newBuilder(URI.create(ready.get("control").asString() + "/v1/" + path))
+            .header("Authorization", "Bearer " + ready.get("token").asString()).POST(HttpRequest.BodyPublishers.ofString(body));
         JsonNode reply = JSON.readTree(HTTP.send(request.build(), HttpResponse.BodyHandlers.ofString()).body());
-        Assertions.assertTrue(reply.path("ok").asBoolean(), reply.path("text").asText(reply.at("/error/message").asText()));
+        Assertions.assertTrue(reply.path("ok").asBoolean(), reply.path("text").asString(reply.at("/error/message").asString()));
         return reply;
     }
 }
