@@ -335,7 +335,7 @@ impl NodeConfig {
                     ConfigSource::StaticBroker => self.given.get(key.name).map(String::as_str),
                     _ => self.release.changed_default(key.name).or(key.default),
                 }?;
-                let value = Some(key.canonical(text)).filter(|_| !key.sensitive());
+                let value = (!key.sensitive()).then(|| key.canonical(text));
                 Some(Synonym { name: key.name, value, source })
             })
         };

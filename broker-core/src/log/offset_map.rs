@@ -95,8 +95,8 @@ fn hash(key: &[u8]) -> (u64, u64) {
     let (mut h1, mut h2) = (0u64, 0u64);
     let k1_of = |word: u64| word.wrapping_mul(C1).rotate_left(31).wrapping_mul(C2);
     let k2_of = |word: u64| word.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1);
-    let mut blocks = key.chunks_exact(16);
-    for block in &mut blocks {
+    let (blocks, rest) = key.as_chunks::<16>();
+    for block in blocks {
         let word = |index: usize| {
             u64::from_le_bytes(block[index..index + 8].try_into().expect("the slice has eight bytes"))
         };
@@ -106,7 +106,7 @@ fn hash(key: &[u8]) -> (u64, u64) {
         h2 = h2.wrapping_mul(5).wrapping_add(0x3849_5ab5);
     }
     let mut tail = [0; 16];
-    tail[..blocks.remainder().len()].copy_from_slice(blocks.remainder());
+    tail[..rest.len()].copy_from_slice(rest);
     let word = |index: usize| {
         u64::from_le_bytes(tail[index..index + 8].try_into().expect("the slice has eight bytes"))
     };

@@ -38,7 +38,7 @@ impl TxnIndex {
         };
         let file = disk.open(&path, false).map_err(disk_error_at(&path))?;
         let mut index = TxnIndex { file: Some(file), entries: Vec::new(), dirty: false };
-        for entry in bytes.chunks_exact(ENTRY_SIZE) {
+        for entry in bytes.as_chunks::<ENTRY_SIZE>().0 {
             match decode_versioned::<AbortedTxn>(entry) {
                 Ok((txn, _)) if index.may_follow(&txn, base) => index.entries.push(txn),
                 _ => break,

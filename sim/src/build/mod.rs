@@ -186,8 +186,8 @@ pub(crate) fn id_of_cluster(seed: u64, cluster: &Cluster) -> Uuid {
 fn id_from_stream(seed: u64, stream: &str) -> Uuid {
     let mut rng = derive(seed, stream);
     let mut bytes = [0; 16];
-    for half in bytes.chunks_exact_mut(8) {
-        half.copy_from_slice(&rng.below(u64::MAX).to_be_bytes());
+    for half in bytes.as_chunks_mut().0 {
+        *half = rng.below(u64::MAX).to_be_bytes();
     }
     Uuid::from_random(bytes)
 }
@@ -202,8 +202,8 @@ fn initial_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
         let mut rng = derive(seed, &format!("voter/{}", node.name));
         let mut draw = || {
             let mut bytes = [0; 16];
-            for half in bytes.chunks_exact_mut(8) {
-                half.copy_from_slice(&rng.below(u64::MAX).to_be_bytes());
+            for half in bytes.as_chunks_mut().0 {
+                *half = rng.below(u64::MAX).to_be_bytes();
             }
             Uuid::from_random(bytes)
         };

@@ -117,7 +117,7 @@ impl LogContent {
     /// consumer goes by the index and not by the markers.
     pub fn reveal_unindexed(&mut self, index: &[u8], from: i64) {
         let mut ends = std::collections::BTreeMap::new();
-        for entry in index.chunks_exact(TXN_INDEX_ENTRY_BYTES) {
+        for entry in index.as_chunks::<TXN_INDEX_ENTRY_BYTES>().0 {
             let (fields, _) = entry[size_of::<i16>()..].as_chunks();
             let [producer_id, first, last] = [0, 1, 2].map(|field| i64::from_be_bytes(fields[field]));
             ends.insert((producer_id, first), last);

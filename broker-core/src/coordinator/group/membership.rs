@@ -251,8 +251,7 @@ impl ClassicGroups {
         };
         let mut group = ClassicGroup::new(Arc::from(&*key.group), value.current_state_timestamp);
         group.generation = value.generation;
-        group.protocol_type =
-            Some(Arc::from(&*value.protocol_type)).filter(|_| !value.protocol_type.is_empty());
+        group.protocol_type = (!value.protocol_type.is_empty()).then(|| Arc::from(&*value.protocol_type));
         group.protocol = value.protocol.as_deref().map(Arc::from);
         group.state = if value.members.is_empty() { State::Empty } else { State::Stable };
         for m in &value.members {

@@ -53,7 +53,7 @@ impl ProducerStateManager {
             last_snapshot: Some(end_offset),
             ..ProducerStateManager::default()
         };
-        for entry in entries.chunks_exact(SNAPSHOT_ENTRY_SIZE) {
+        for entry in entries.as_chunks::<SNAPSHOT_ENTRY_SIZE>().0 {
             let (last_sequence, last_offset) =
                 (read_uint(10, 4, entry) as i32, read_uint(14, 8, entry) as i64);
             let (delta, timestamp) = (read_uint(22, 4, entry) as i32, read_uint(26, 8, entry) as i64);

@@ -357,7 +357,7 @@ impl Metadata {
             topics.extend(self.requested_ids.iter().map(by_id));
         }
         MetadataRequest {
-            topics: Some(topics).filter(|_| self.pattern.is_none()),
+            topics: self.pattern.is_none().then_some(topics),
             allow_auto_topic_creation: self.settings.allow_auto_create || version < 4,
             ..MetadataRequest::default()
         }
@@ -529,7 +529,7 @@ impl Metadata {
         for partition in &reported.partitions {
             // A leader that is missing from the broker list is unreachable and counts as no leader.
             let is_known = self.brokers.binary_search_by_key(&partition.leader_id, |b| b.id).is_ok();
-            let leader = Some(partition.leader_id).filter(|_| is_known);
+            let leader = is_known.then_some(partition.leader_id);
             let count = reported.partitions.len();
             let (partition_changed, stale) =
                 update_partition(&mut topic.partitions, partition, leader, count);

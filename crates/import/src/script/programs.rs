@@ -187,7 +187,7 @@ impl Interpreter<'_> {
 
     /// Returns true if the files or the script have put something at a path.
     fn is_provided(&self, path: &Text, state: &State) -> bool {
-        let path = Some(state.path(path)).filter(|_| path.file_name() != *path);
+        let path = (path.file_name() != *path).then(|| state.path(path));
         path.is_some_and(|path| state.files.contains_key(&path) || (self.read_mounted)(&path).is_some())
     }
 

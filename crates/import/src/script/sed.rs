@@ -76,7 +76,7 @@ impl Interpreter<'_> {
                 }
             }
         }
-        let mut builder = Some(RegexBuilder::new(&translated)).filter(|_| self.budget > 0)?;
+        let mut builder = (self.budget > 0).then(|| RegexBuilder::new(&translated))?;
         builder.dot_matches_new_line(true).size_limit(MAX_REGEX).build().ok()
     }
 

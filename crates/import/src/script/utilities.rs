@@ -206,7 +206,7 @@ impl Interpreter<'_> {
                 }
             }
             self.charge_text(result.0.len());
-            Rc::make_mut(part).1 = Some(result).filter(|_| self.budget > 0)?;
+            Rc::make_mut(part).1 = (self.budget > 0).then_some(result)?;
         }
         Some(content)
     }

@@ -65,7 +65,7 @@ impl Pattern {
             .and_then(|longest| longest.search_half(&input))
             .map_or(first.end, |end| end.offset());
         let start = captures.name("kept").map_or(first.start, |kept| kept.start());
-        Some((start..end.max(first.end), Some(captures).filter(|_| end <= first.end)))
+        Some((start..end.max(first.end), (end <= first.end).then_some(captures)))
     }
 
     /// Returns all matches. An empty match directly after another match does not count.

@@ -139,7 +139,7 @@ impl<'a> Scope<'a> {
         let declares = matches!(words.first().and_then(Word::plain), Some("export" | "local" | "declare"));
         let mut all = Vec::new();
         for word in words {
-            if let Some((name, value)) = Some(word).filter(|_| declares).and_then(assignment) {
+            if declares && let Some((name, value)) = assignment(word) {
                 all.push(format!("{name}={}", self.value(&value)?));
                 continue;
             }
@@ -243,7 +243,7 @@ impl<'a> Scope<'a> {
             (Some((values, joins)), _) => {
                 let separator: String =
                     if joins { self.separators().chars().take(1).collect() } else { " ".into() };
-                Some(values.join(&separator)).filter(|_| !values.is_empty() || *expansion == Expansion::Plain)
+                (!values.is_empty() || *expansion == Expansion::Plain).then(|| values.join(&separator))
             }
             (None, _) => self.element(parameter)?,
         };

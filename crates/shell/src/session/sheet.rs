@@ -179,7 +179,7 @@ impl Shell {
     pub(super) fn consume_non_command(&mut self, line: &str) -> bool {
         if let Some(file) = self.file {
             let (inside, more) = file.accepts(line);
-            self.file = Some(file).filter(|_| more);
+            self.file = more.then_some(file);
             if inside {
                 return true;
             }

@@ -71,7 +71,7 @@ impl Definition {
             Format::Other.names(title).chain(Format::Properties.names(title)).any(|name| name == title);
         let text = if is_title { rest } else { &block.text };
         let format = format_of(text);
-        let own_name = Some(title).filter(|_| is_title).or_else(|| format.only_name(&block.info));
+        let own_name = is_title.then_some(title).or_else(|| format.only_name(&block.info));
         // An earlier paragraph counts only if the introduction does not say that this is something else.
         let is_continued = !prose::announces_output(&block.introduction)
             && format.names(&block.introduction).next().is_none()

@@ -96,7 +96,7 @@ impl Run {
             let entry = Entry::Records { first, next: last + 1, producer };
             entries.entry((partition, ids[process as usize])).or_default().push((at, entry));
         }
-        let producers = document.rows(Some(&document.markers).filter(|_| is_complete), ["producer"])?;
+        let producers = document.rows(is_complete.then_some(&document.markers), ["producer"])?;
         let markers = document.rows(&document.markers, ["at", "process", "partition", "offset", "commit"])?;
         let mut written = BTreeMap::new();
         for (index, [at, process, partition, offset, commit]) in markers.into_iter().enumerate() {
@@ -110,7 +110,7 @@ impl Run {
             written.extend(piece.map(|piece| ((partition, piece.epoch, offset), (at, broker, entry))));
         }
         // Only leaders report markers. A follower has one once it has appended that offset of that epoch.
-        let appends = Some(&document.appends).filter(|_| !written.is_empty());
+        let appends = (!written.is_empty()).then_some(&document.appends);
         for [at, process, partition, first, last, epoch] in
             document.rows(appends, ["at", "process", "partition", "first", "last", "epoch"])?
         {

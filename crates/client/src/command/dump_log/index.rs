@@ -41,7 +41,7 @@ impl Dumper<'_> {
         if self.options.index_sanity_check {
             return self.report_sanity_check(path, index.len() % 8 == 0);
         }
-        for (i, entry) in index.chunks_exact(8).enumerate() {
+        for (i, entry) in index.as_chunks::<8>().0.iter().enumerate() {
             let (relative, position) = (i32_at(entry, 0), i32_at(entry, 4));
             // The preallocated tail of an index is zero-filled.
             if relative == 0 && i > 0 {
@@ -77,15 +77,17 @@ impl Dumper<'_> {
             return self.report_sanity_check(path, times.len() % 12 == 0);
         }
         let mut previous_timestamp = -1;
-        for (i, entry) in times.chunks_exact(12).enumerate() {
+        for (i, entry) in times.as_chunks::<12>().0.iter().enumerate() {
             let (timestamp, relative) = (i64_at(entry, 0), i32_at(entry, 8));
             if relative == 0 && i > 0 {
                 break;
             }
             let offset = base + i64::from(relative);
             let position = index
-                .chunks_exact(8)
-                .take_while(|e| i32_at(e, 0) <= relative)
+                .as_chunks::<8>()
+                .0
+                .iter()
+                .take_while(|&e| i32_at(e, 0) <= relative)
                 .last()
                 .map_or(0, |e| i32_at(e, 4).max(0) as usize);
             let rest = Rope::from(log.slice(position.min(log.len())..));
@@ -159,7 +161,7 @@ impl Dumper<'_> {
             self.eprintln(&format!("Snapshot at '{path}' is corrupt"));
             return Ok(());
         }
-        for e in bytes[10..].chunks_exact(ENTRY_SIZE) {
+        for e in bytes[10..].as_chunks::<ENTRY_SIZE>().0 {
             let (last_sequence, last_offset) = (i32_at(e, 10), i64_at(e, 14));
             let (delta, timestamp) = (i32_at(e, 22), i64_at(e, 26));
             let first_offset = match i64_at(e, 38) {
@@ -186,7 +188,7 @@ impl Dumper<'_> {
     }
 
     pub(super) fn dump_txn_index(&mut self, path: &str) -> Result<(), Fatal> {
-        for e in self.open(path)?.chunks_exact(34) {
+        for e in self.open(path)?.as_chunks::<34>().0 {
             self.println(&format!(
                 "version: {} producerId: {} firstOffset: {} lastOffset: {} lastStableOffset: {}",
                 i16_at(e, 0),

@@ -525,7 +525,7 @@ impl Lab {
     /// With `overtaken`, the program aborts a transaction that an earlier request has committed.
     fn end_transaction(&mut self, outcome: &str) {
         for (offset, record) in std::mem::take(&mut self.transaction) {
-            self.log[offset] = Some(record).filter(|_| outcome != "abort");
+            self.log[offset] = (outcome != "abort").then_some(record);
         }
         let committed = !matches!(outcome, "abort" | "overtaken");
         let request = with!(EndTxnRequest { transactional_id: "id".into(), committed: committed });

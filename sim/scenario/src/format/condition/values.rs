@@ -244,7 +244,7 @@ fn number(figure: &Figure, tree: &Tree, other_keys: &[&str]) -> Result<Test, Dia
     if !matches!(tree.kind, Kind::Map(_)) {
         let value = quantity(unit, tree)?;
         // A plain time is an upper bound, since times are never exact.
-        let low = Some(value).filter(|_| unit != FigureUnit::Milliseconds);
+        let low = (unit != FigureUnit::Milliseconds).then_some(value);
         return Ok(Test::Number(figure.clone(), Bounds { low, high: Some(value) }));
     }
 
