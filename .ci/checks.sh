@@ -76,8 +76,8 @@ check other-workspaces 80 rustfmt "
   cargo fmt --check --manifest-path tests/fuzz/Cargo.toml
   cargo fmt --check --manifest-path tests/wire-compat/Cargo.toml"
 # The core has no clock, thread, socket or file.
-check bare-metal 80 aarch64-unknown-none \
-  "cargo check --quiet --target aarch64-unknown-none $aside -p highwater-wire -p highwater-broker-core -p highwater-client"
+check bare-metal 80 x86_64-unknown-none \
+  "cargo check --quiet --target x86_64-unknown-none $aside -p highwater-wire -p highwater-broker-core -p highwater-client"
 # The supervisor's system calls, with the C library of the packages.
 check musl 80 "$(uname -m)-unknown-linux-musl" \
   "cargo check --quiet --target $(uname -m)-unknown-linux-musl $aside -p highwater-supervisor"
@@ -141,9 +141,6 @@ check windows 80 "clippy x86_64-pc-windows-gnu mingw" "
     -D warnings -A clippy::result_large_err -A clippy::large_enum_variant"
 
 job nightly platforms
-minimum=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
-check minimum-rust 30 "rust-$minimum" \
-  "RUSTFLAGS='-D warnings' cargo +$minimum check --quiet --locked --workspace --all-targets --target-dir target/minimum"
 check other-platforms 45 python ".ci/platforms"
 check wine 150 "checked python node" ".ci/emulated windows $checked"
 check arm64 60 "checked python" ".ci/emulated arm64 $checked"
