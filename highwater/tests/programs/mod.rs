@@ -11,9 +11,9 @@ use tempfile::TempDir;
 static PROBE: LazyLock<PathBuf> = LazyLock::new(|| {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("program-probe");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/probe.c");
-    assert!(
-        Command::new("cc").args(["-Wall", "-Wextra", source, "-o"]).arg(&path).status().unwrap().success()
-    );
+    let compiled =
+        Command::new("cc").args(["-std=gnu23", "-Wall", "-Wextra", source, "-o"]).arg(&path).status();
+    assert!(compiled.expect("a C compiler is installed").success(), "the tests need C23");
     path
 });
 

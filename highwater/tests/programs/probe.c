@@ -144,7 +144,7 @@ int main(int argc, char **argv) {
     if (!strcmp(mode, "spin")) spin(atol(argv[2]));
     if (!ask_broker("localhost", "9092")) return 1;
     if (!strcmp(mode, "compute"))
-        for (volatile long turns = 0;; turns++) {}
+        for (volatile long turns = 0; turns >= 0; turns++) {}
     if (!strcmp(mode, "spin-later")) spin(atol(argv[2]));
     if (!strcmp(mode, "spin-and-send")) {
         static const char request[] = {0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0, 0};

@@ -21,8 +21,8 @@ pub fn case(name: &str) -> Vec<String> {
         let executable = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supervisor-cases");
         let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/programs/c");
         let mut compiler = Command::new("cc");
-        compiler.current_dir(sources).args(["-pthread", "main.c", "-o"]).arg(&executable);
-        assert!(compiler.status().expect("a C compiler is installed").success());
+        compiler.current_dir(sources).args(["-std=gnu23", "-pthread", "main.c", "-o"]).arg(&executable);
+        assert!(compiler.status().expect("a C compiler is installed").success(), "the tests need C23");
         executable
     });
     vec![EXECUTABLE.to_str().unwrap().to_owned(), name.to_owned()]
