@@ -53,7 +53,7 @@ impl From<&wire::batch::BatchHeader> for BatchMark {
 }
 
 /// The batches of one append. Usually there is exactly one.
-pub type BatchMarks = SmallVec<[BatchMark; 1]>;
+pub type BatchMarks = SmallVec<BatchMark, 1>;
 
 /// The state of a voter or observer of the quorum (KIP-595, KIP-996).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

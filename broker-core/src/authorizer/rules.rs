@@ -140,17 +140,14 @@ pub(super) const fn rule(key: ApiKey, listener: Listener) -> Rule {
     }
 }
 
-// Before Rust 1.89, a function that only an unnamed constant calls counts as dead code.
-const _: () = {
-    let served = [(BROKER_APIS, Listener::Broker), (CONTROLLER_APIS, Listener::Controller)];
-    let mut role = 0;
-    while role < served.len() {
-        let (apis, listener) = served[role];
-        let mut index = 0;
-        while index < apis.len() {
-            assert!(!matches!(rule(apis[index], listener), Rule::NotServed), "a served API has no rule");
-            index += 1;
-        }
-        role += 1;
+const fn all_have_rules(apis: &[ApiKey], listener: Listener) -> bool {
+    let mut index = 0;
+    while index < apis.len() && !matches!(rule(apis[index], listener), Rule::NotServed) {
+        index += 1;
     }
-};
+    index == apis.len()
+}
+
+const _: () = assert!(all_have_rules(BROKER_APIS, Listener::Broker), "an API of brokers has no rule");
+const _: () =
+    assert!(all_have_rules(CONTROLLER_APIS, Listener::Controller), "an API of controllers has no rule");

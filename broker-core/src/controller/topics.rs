@@ -216,7 +216,7 @@ impl State {
         partition_id: i32,
         brokers: &[i32],
     ) -> Result<PartitionRegistration, ApiError> {
-        self.registration(Replicas::from_slice(brokers)).ok_or_else(|| {
+        self.registration(Replicas::from(brokers)).ok_or_else(|| {
             let message = format!(
                 "All brokers specified in the manual partition assignment for partition {partition_id} are fenced or in \
                  controlled shutdown."

@@ -404,7 +404,7 @@ impl Log {
         }
         self.producers.end_offset = last.last_offset + 1;
         let marks = match metas {
-            [one] => BatchMarks::from_buf([one.mark()]),
+            [one] => BatchMarks::inline([one.mark()]),
             _ => metas.iter().map(BatchMeta::mark).collect(),
         };
         self.next_offset = last.last_offset + 1;

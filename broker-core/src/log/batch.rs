@@ -47,4 +47,4 @@ impl BatchMeta {
     }
 }
 
-pub(super) type BatchMetas = SmallVec<[BatchMeta; 2]>;
+pub(super) type BatchMetas = SmallVec<BatchMeta, 2>;

@@ -6,7 +6,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt::Write;
+use core::fmt::{NumBuffer, Write};
 use wire::Uuid;
 use wire::sorted::SortedMap;
 
@@ -113,9 +113,9 @@ pub fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a str, i32, i64)>) -> S
         lines.extend([
             topic,
             " ",
-            itoa::Buffer::new().format(partition),
+            partition.format_into(&mut NumBuffer::new()),
             " ",
-            itoa::Buffer::new().format(offset),
+            offset.format_into(&mut NumBuffer::new()),
             "\n",
         ]);
         count += 1;

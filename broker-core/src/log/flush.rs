@@ -13,7 +13,7 @@ use crate::disk::{Disk, DiskError, Ticket};
 #[derive(Clone, Debug)]
 struct Flush {
     up_to: i64,
-    tickets: SmallVec<[Ticket; 4]>,
+    tickets: SmallVec<Ticket, 4>,
 }
 
 /// The pending syncs of one log.
@@ -21,7 +21,7 @@ struct Flush {
 pub(super) struct Flusher {
     pending: VecDeque<Flush>,
     /// Writes of the leader epoch checkpoint after an epoch was assigned.
-    epochs: SmallVec<[Ticket; 2]>,
+    epochs: SmallVec<Ticket, 2>,
     /// Syncs that do not advance the recovery point but may still fail.
     others: Vec<Ticket>,
     /// Tickets not yet returned by `take_issued`.
@@ -121,7 +121,7 @@ impl Flusher {
     }
 }
 
-fn remove_ticket<const N: usize>(list: &mut SmallVec<[Ticket; N]>, ticket: Ticket) -> bool {
+fn remove_ticket<const N: usize>(list: &mut SmallVec<Ticket, N>, ticket: Ticket) -> bool {
     match list.iter().position(|&t| t == ticket) {
         Some(i) => {
             list.swap_remove(i);

@@ -132,7 +132,7 @@ impl Log {
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
-    ) -> Result<SmallVec<[DeletedSegments; 1]>, LogError> {
+    ) -> Result<SmallVec<DeletedSegments, 1>, LogError> {
         let mut deleted = SmallVec::new();
         let mut add = |count, reason| {
             if count > 0 {

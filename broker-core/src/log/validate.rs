@@ -37,7 +37,7 @@ pub(super) struct Validator<'a> {
 }
 
 /// The bytes of an append.
-pub(super) type Pieces = SmallVec<[Bytes; 2]>;
+pub(super) type Pieces = SmallVec<Bytes, 2>;
 
 /// Summary of a batch that passed validation.
 pub(super) struct Validated {
@@ -308,8 +308,8 @@ impl Validator<'_> {
     ) -> Result<Validated, AppendError> {
         let mut builder = BatchBuilder::with_capacity(HEADER_LEN + records.len());
         for record in RecordIter::new(header, records).map_while(Result::ok) {
-            let headers: SmallVec<[_; 4]> = record.headers.collect();
-            let headers: SmallVec<[_; 4]> = headers.iter().map(|h| (h.key.as_ref(), h.value)).collect();
+            let headers: SmallVec<_, 4> = record.headers.collect();
+            let headers: SmallVec<_, 4> = headers.iter().map(|h| (h.key.as_ref(), h.value)).collect();
             builder.append(record.timestamp, record.key, record.value, &headers);
         }
         let count = builder.count();

@@ -14,9 +14,9 @@ pub const NO_LEADER: i32 = -1;
 pub const NO_LEADER_CHANGE: i32 = -2;
 
 /// Broker ids in a significant order: that of the assignment, or of the leader's request.
-pub type Replicas = SmallVec<[i32; 4]>;
+pub type Replicas = SmallVec<i32, 4>;
 /// Log directory ids, one for each replica.
-pub type Directories = SmallVec<[Uuid; 3]>;
+pub type Directories = SmallVec<Uuid, 3>;
 
 /// Special directory ids (KIP-858).
 pub mod directory {
@@ -279,18 +279,18 @@ impl PartitionRegistration {
     }
 }
 
-/// `Replicas::from_slice` without a call of `memcpy` for the usual lengths.
+/// `Replicas::from_slice_copy` without a call of `memcpy` for the usual lengths.
 #[inline(always)]
 fn copied(ids: &[i32]) -> Replicas {
     match *ids {
         [] => Replicas::new(),
-        [a, b, c] => Replicas::from_buf_and_len([a, b, c, 0], 3),
-        _ => Replicas::from_slice(ids),
+        [a, b, c] => Replicas::inline([a, b, c]),
+        _ => Replicas::from(ids),
     }
 }
 
 fn changed(new: &Option<Vec<i32>>, old: &Replicas) -> Replicas {
-    new.as_ref().map_or_else(|| old.clone(), |new| Replicas::from_slice(new))
+    new.as_deref().map_or_else(|| old.clone(), Replicas::from)
 }
 
 /// Returns one directory per replica, or `None` if the counts differ. Partitions created before directories
@@ -300,7 +300,7 @@ fn checked_directories(ids: &[Uuid], replicas: usize) -> Option<Directories> {
     if ids.is_empty() {
         return Some(core::iter::repeat_n(directory::MIGRATING, replicas).collect());
     }
-    (ids.len() == replicas).then(|| Directories::from_slice(ids))
+    (ids.len() == replicas).then(|| Directories::from(ids))
 }
 
 #[cfg(test)]
@@ -309,7 +309,7 @@ mod tests {
     use alloc::vec;
 
     fn ids(ids: &[i32]) -> Replicas {
-        Replicas::from_slice(ids)
+        Replicas::from(ids)
     }
 
     fn registration() -> PartitionRegistration {

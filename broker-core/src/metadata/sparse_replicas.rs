@@ -28,10 +28,10 @@ impl SparseReplicas {
         }
 
         SparseReplicas(Some(Box::new(SparseLists {
-            removing: Replicas::from_slice(removing),
-            adding: Replicas::from_slice(adding),
-            elr: Replicas::from_slice(elr),
-            last_known_elr: Replicas::from_slice(last_known_elr),
+            removing: Replicas::from(removing),
+            adding: Replicas::from(adding),
+            elr: Replicas::from(elr),
+            last_known_elr: Replicas::from(last_known_elr),
         })))
     }
 

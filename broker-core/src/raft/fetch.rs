@@ -275,7 +275,7 @@ impl Raft {
     pub(super) fn fetch_from_any_peer(&mut self, io: &mut Io<'_>) {
         let Some(fetch) = self.next_fetch() else { return };
         let known = self.quorum.voters.last();
-        let others: smallvec::SmallVec<[i32; 8]> = match self.bootstrap.as_slice() {
+        let others: smallvec::SmallVec<i32, 8> = match self.bootstrap.as_slice() {
             [] => known.ids().filter(|id| *id != self.config.node_id).collect(),
             bootstrap => bootstrap.iter().copied().collect(),
         };

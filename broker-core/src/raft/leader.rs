@@ -272,7 +272,7 @@ impl LeaderState {
 
 /// Returns the largest offset that more than half of the replicas have, or `None` if too many are unknown.
 fn majority_offset(end_offsets: impl Iterator<Item = Option<i64>>) -> Option<i64> {
-    let mut offsets: SmallVec<[Option<i64>; 8]> = end_offsets.collect();
+    let mut offsets: SmallVec<Option<i64>, 8> = end_offsets.collect();
     offsets.sort_unstable_by(|a, b| b.cmp(a));
     offsets.get(offsets.len() / 2).copied().flatten()
 }

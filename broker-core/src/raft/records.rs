@@ -95,7 +95,7 @@ fn decode_partition_fast(value: &[u8]) -> Option<(TopicIdPartition, PartitionReg
     let registration = PartitionRegistration {
         replicas: broker_ids(replicas),
         directories: match *directories {
-            [a, b, c] => Directories::from_buf([Uuid(a), Uuid(b), Uuid(c)]),
+            [a, b, c] => Directories::inline([Uuid(a), Uuid(b), Uuid(c)]),
             _ => directories.iter().copied().map(Uuid).collect(),
         },
         isr: broker_ids(isr),
@@ -115,7 +115,7 @@ fn decode_partition_fast(value: &[u8]) -> Option<(TopicIdPartition, PartitionReg
 fn broker_ids(ids: &[[u8; 4]]) -> Replicas {
     let id = i32::from_be_bytes;
     match *ids {
-        [a, b, c] => Replicas::from_buf_and_len([id(a), id(b), id(c), 0], 3),
+        [a, b, c] => Replicas::inline([id(a), id(b), id(c)]),
         _ => ids.iter().copied().map(id).collect(),
     }
 }

@@ -252,7 +252,7 @@ impl ReplicaManager {
         let partition = self.table.get(ix);
         let after = &partition.leader_state.as_ref().expect("only a leader's ISR is committed").isr.committed;
         let sorted = |ids: &[i32]| {
-            let mut ids = BrokerIds::from_slice(ids);
+            let mut ids = BrokerIds::from(ids);
             ids.sort_unstable();
             ids
         };

@@ -43,7 +43,7 @@ pub(super) fn to_owned_partitions(
     partitions.iter().map(|i| (topic_key(image, i.topic), i.index, i.records.cloned(), i.refusal)).collect()
 }
 
-pub(super) fn borrow_partitions(parts: &OwnedPartitions) -> SmallVec<[ProducePartition<'_>; 4]> {
+pub(super) fn borrow_partitions(parts: &OwnedPartitions) -> SmallVec<ProducePartition<'_>, 4> {
     (parts.iter())
         .map(|(topic, index, records, refusal)| ProducePartition {
             topic: topic.as_ref(),
@@ -134,7 +134,7 @@ impl ReplicaManager {
         image: &MetadataImage,
         params: AppendParams,
         parts: PartitionResults,
-        effects: SmallVec<[AppendEffect; 4]>,
+        effects: SmallVec<AppendEffect, 4>,
     ) {
         let appended = parts.iter().any(|p| p.error.is_none());
         let flushing = || effects.iter().any(|t| self.table.get(t.partition_ix).flush_barrier.is_some());
@@ -161,7 +161,7 @@ impl ReplicaManager {
         records: &Rope,
         log_params: impl FnOnce(i32) -> LeaderAppendParams,
         part: &mut PartitionResult,
-        effects: &mut SmallVec<[AppendEffect; 4]>,
+        effects: &mut SmallVec<AppendEffect, 4>,
     ) -> Result<(), ErrorCode> {
         let partition = self.table.get(ix);
         if partition.log.is_none() {
@@ -198,7 +198,7 @@ impl ReplicaManager {
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
         info: &mut AppendInfo,
-        effects: &mut SmallVec<[AppendEffect; 4]>,
+        effects: &mut SmallVec<AppendEffect, 4>,
     ) {
         let partition = self.table.get(ix);
         ctx.out.event(|| Event::RecordsAppended {

@@ -67,7 +67,7 @@ impl ReplicaManager {
             return Ok(());
         };
         let topic = TopicRef::Id(request.topic_id);
-        let mut partitions: SmallVec<[ProducePartition<'_>; 4]> = SmallVec::new();
+        let mut partitions: SmallVec<ProducePartition<'_>, 4> = SmallVec::new();
         for part in &request.partitions {
             partitions.push(ProducePartition {
                 topic,

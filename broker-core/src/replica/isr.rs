@@ -12,7 +12,7 @@ use wire::timer::{Timer, TimerSetting};
 use crate::mutant::{Mutant, Mutants};
 
 /// A short list of broker ids, stored inline.
-pub type BrokerIds = SmallVec<[i32; 6]>;
+pub type BrokerIds = SmallVec<i32, 6>;
 
 /// Offset of a follower that has not fetched from this leader yet.
 pub const UNKNOWN_OFFSET: i64 = -1;
@@ -271,7 +271,7 @@ impl LeaderView<'_> {
     #[inline(never)]
     fn majority_offset(&self) -> i64 {
         let ends = self.followers.iter().map(|f| f.log_end_offset.max(0));
-        let mut ends: SmallVec<[i64; 6]> = ends.chain([self.log_end_offset]).collect();
+        let mut ends: SmallVec<i64, 6> = ends.chain([self.log_end_offset]).collect();
         ends.sort_unstable_by(|a, b| b.cmp(a));
         ends[ends.len() / 2]
     }

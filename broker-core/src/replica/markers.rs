@@ -48,7 +48,7 @@ impl ReplicaManager {
     ) {
         let deadline = ctx.now.mono + ctx.config.lifecycle.request_timeout;
         let params = AppendParams { token, acks: -1, deadline, response_kind: ResponseKind::Markers };
-        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
+        let mut effects: SmallVec<AppendEffect, 4> = SmallVec::new();
         let mut parts = PartitionResults::new();
         for (marker_index, marker) in request.markers.iter().enumerate() {
             for topic in &marker.topics {
@@ -72,7 +72,7 @@ impl ReplicaManager {
         ctx: &mut Ctx<'_>,
         marker: &WritableTxnMarker<'_>,
         part: &mut PartitionResult,
-        effects: &mut SmallVec<[AppendEffect; 4]>,
+        effects: &mut SmallVec<AppendEffect, 4>,
     ) -> Result<(), ErrorCode> {
         let ix = self.table.find(part.topic.as_ref(), part.index);
         let ix = ix.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;

@@ -91,7 +91,7 @@ pub(super) struct Partition {
     /// acknowledged and the high watermark does not advance.
     pub flush_barrier: Option<i64>,
     /// Fetch contexts to notify of changes, each with this partition's entry in it.
-    pub watchers: SmallVec<[(ContextIx, u32); 4]>,
+    pub watchers: SmallVec<(ContextIx, u32), 4>,
     /// Requests with acks=all, ordered by offset.
     pub produce_waiters: VecDeque<ProduceWaiter>,
     /// Requests without acks=all that wait for a flush, in the order of their offsets.

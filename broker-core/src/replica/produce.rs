@@ -52,7 +52,7 @@ impl ReplicaManager {
         token: RequestToken,
         request: &ProduceRequest<'_>,
     ) {
-        let mut partitions: SmallVec<[ProducePartition<'_>; 4]> = SmallVec::new();
+        let mut partitions: SmallVec<ProducePartition<'_>, 4> = SmallVec::new();
         for topic in &request.topic_data {
             let name =
                 if token.version >= 13 { TopicRef::Id(topic.topic_id) } else { TopicRef::Name(&topic.name) };
@@ -143,7 +143,7 @@ impl ReplicaManager {
         partitions: &[ProducePartition<'_>],
         verifications: &[VerificationResult],
     ) {
-        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
+        let mut effects: SmallVec<AppendEffect, 4> = SmallVec::new();
         let mut parts = PartitionResults::with_capacity(partitions.len());
         for (i, data) in partitions.iter().enumerate() {
             let ix = self.table.find(data.topic, data.index);
@@ -183,7 +183,7 @@ impl ReplicaManager {
         ix: Option<PartitionIx>,
         verification: Verification,
         part: &mut PartitionResult,
-        effects: &mut SmallVec<[AppendEffect; 4]>,
+        effects: &mut SmallVec<AppendEffect, 4>,
     ) -> Result<(), ErrorCode> {
         if data.refusal.is_error() {
             return Err(data.refusal);

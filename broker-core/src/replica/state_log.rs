@@ -144,7 +144,7 @@ impl ReplicaManager {
         if partition.leader_epoch != leader_epoch || !partition.may_append() {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
-        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
+        let mut effects: SmallVec<AppendEffect, 4> = SmallVec::new();
         let mut part =
             PartitionResult::new(TopicKey::Id(partition.topic_id), target.partition, ErrorCode::NONE);
         let log_params = |leader_epoch| LeaderAppendParams {

@@ -366,7 +366,7 @@ impl ReplicaManager {
             .get_mut(op)
             .expect("a verification is kept until its single outcome");
         let operation = pending.transaction.operation;
-        let results: SmallVec<[ErrorCode; 4]> = (pending.partitions.iter())
+        let results: SmallVec<ErrorCode, 4> = (pending.partitions.iter())
             .map(|entry| error_for_producer(operation, result_of(&entry.topic, entry.index)))
             .collect();
         if results.contains(&ErrorCode::CONCURRENT_TRANSACTIONS) && pending.should_retry(ctx.now.mono) {

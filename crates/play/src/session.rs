@@ -233,7 +233,7 @@ impl Session {
 
 fn keep_end(output: &mut String) {
     if output.len() > MAX_OUTPUT_BYTES {
-        let start = (output.len() - MAX_OUTPUT_BYTES..).find(|at| output.is_char_boundary(*at));
-        output.replace_range(..start.unwrap_or(0), "  = note: too much output; only its end is shown\n…");
+        let start = output.ceil_char_boundary(output.len() - MAX_OUTPUT_BYTES);
+        output.replace_range(..start, "  = note: too much output; only its end is shown\n…");
     }
 }

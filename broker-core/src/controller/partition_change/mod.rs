@@ -96,8 +96,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             election: Election::Online,
             isr: partition.isr.clone(),
             replicas: partition.replicas.clone(),
-            removing: Replicas::from_slice(partition.removing_replicas()),
-            adding: Replicas::from_slice(partition.adding_replicas()),
+            removing: Replicas::from(partition.removing_replicas()),
+            adding: Replicas::from(partition.adding_replicas()),
             unclean_shutdown: None,
             leader_recovery_state: partition.leader_recovery_state,
             directory: None,
@@ -153,7 +153,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// current ISR and ELR members that are not in the target ISR and did not shut down uncleanly.
     fn target_elr(&self) -> Replicas {
         if !self.elr_enabled {
-            return Replicas::from_slice(self.partition.elr());
+            return Replicas::from(self.partition.elr());
         }
         if self.isr.len() >= self.min_isr {
             return Replicas::new();
@@ -175,7 +175,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             return;
         }
         if elr.contains(&leader) || self.mutants.has(Mutant::LeaderNotFromIsr) && leader != NO_LEADER {
-            self.isr = Replicas::from_slice(&[leader]);
+            self.isr = Replicas::from([leader]);
             elr.retain(|r| *r != leader);
         }
         record.leader = leader;

@@ -18,7 +18,7 @@ fn directory(broker: i32) -> Uuid {
 /// Parses `replicas=1,2,3 isr=1 leader=1 …`. Omitted lists are empty; the leader defaults to the first ISR
 /// member, or -1.
 fn partition(text: &str) -> PartitionRegistration {
-    let mut p = PartitionRegistration::new(ids("1"), Directories::from_slice(&[directory(1)]), ids("1"));
+    let mut p = PartitionRegistration::new(ids("1"), Directories::from([directory(1)]), ids("1"));
     p.leader_epoch = 4;
     p.partition_epoch = 9;
     for word in text.split_whitespace() {

@@ -52,7 +52,7 @@ type Version = (i64, Option<Committed>);
 /// The newest committed value of one offset, followed by the uncommitted ones. There are usually two while a
 /// commit is in flight.
 #[derive(Clone, Debug, Default)]
-struct Versions(SmallVec<[Version; 2]>);
+struct Versions(SmallVec<Version, 2>);
 
 impl Versions {
     fn put(&mut self, log_offset: i64, value: Option<Committed>, committed_to: i64) {

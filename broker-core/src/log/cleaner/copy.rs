@@ -303,10 +303,10 @@ impl CleanerPass {
 }
 
 /// Record headers in the form that `BatchBuilder` accepts.
-type HeaderRefs<'h> = SmallVec<[(&'h str, Option<&'h [u8]>); 4]>;
+type HeaderRefs<'h> = SmallVec<(&'h str, Option<&'h [u8]>), 4>;
 
 fn append_record(builder: &mut BatchBuilder, header: &BatchHeader, record: &Record<'_>) {
-    let headers: SmallVec<[_; 4]> = record.headers.collect();
+    let headers: SmallVec<_, 4> = record.headers.collect();
     let headers: HeaderRefs<'_> = headers.iter().map(|h| (&*h.key, h.value)).collect();
     let delta = (record.offset - header.base_offset) as i32;
     builder.append_at(delta, record.timestamp, record.key, record.value, &headers);

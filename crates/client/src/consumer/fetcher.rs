@@ -32,7 +32,7 @@ impl Consumer {
         if self.preferred_expiry.is_some_and(|at| at <= now) {
             self.clear_preferred_replicas(|_, until| until <= now);
         }
-        let nodes: SmallVec<[i32; 8]> = self
+        let nodes: SmallVec<i32, 8> = self
             .sources
             .iter()
             .filter(|(_, source)| !source.pending && source.buffered == 0 && !source.session.is_empty())

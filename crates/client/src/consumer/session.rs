@@ -27,7 +27,7 @@ pub(super) struct NextFetch {
     pub session_id: i32,
     pub epoch: i32,
     /// Partitions to add or update.
-    pub send: SmallVec<[(PartitionKey, FetchParams); 2]>,
+    pub send: SmallVec<(PartitionKey, FetchParams), 2>,
     /// Partitions to remove from the session.
     pub forget: Vec<(PartitionKey, Uuid)>,
 }

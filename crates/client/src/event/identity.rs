@@ -24,7 +24,7 @@ pub struct RecordId {
 }
 
 /// The epochs of records in offset order, each with the index of its first record.
-pub type EpochStarts = SmallVec<[(u32, TopicEpoch); 1]>;
+pub type EpochStarts = SmallVec<(u32, TopicEpoch), 1>;
 
 impl TopicEpoch {
     pub const UNKNOWN: TopicEpoch = TopicEpoch { topic_id: Uuid::ZERO, leader_epoch: -1 };

@@ -220,7 +220,7 @@ impl Copier {
         let sets_position_now = cx.flow.exactly_once || cx.mutants.has(Mutant::PositionBeforeAck);
         while consumer.has_records() && writer.is_ready() {
             // The records of this poll, by the index of their partition and by epoch.
-            let mut polled: SmallVec<[(usize, TopicEpoch, Range<i64>); 4]> = SmallVec::new();
+            let mut polled: SmallVec<(usize, TopicEpoch, Range<i64>), 4> = SmallVec::new();
             let no_events = &mut Outputs::default();
             let result =
                 consumer.change().poll_with_epochs(cx.codecs, no_events, &mut |source, epoch, record| {
@@ -407,9 +407,9 @@ fn with_copy(record: &Record<'_>, partition: i32, now: Now, send: impl FnOnce(&N
     if record.headers.is_empty() {
         return send(&copy);
     }
-    let owned: SmallVec<[(Cow<'_, str>, _); 4]> =
+    let owned: SmallVec<(Cow<'_, str>, _), 4> =
         record.headers.map(|header| (header.key, header.value)).collect();
-    let headers: SmallVec<[(&str, _); 4]> = owned.iter().map(|(key, value)| (&**key, *value)).collect();
+    let headers: SmallVec<(&str, _), 4> = owned.iter().map(|(key, value)| (&**key, *value)).collect();
     send(&NewRecord { headers: &headers, ..copy });
 }
 

@@ -264,7 +264,7 @@ pub(super) trait Driven {
 pub(super) struct Hosted<C> {
     client: Box<C>,
     cluster: Arc<str>,
-    connections: SmallVec<[ConnId; 4]>,
+    connections: SmallVec<ConnId, 4>,
     deadline: Option<Instant>,
     needs_drive: bool,
     had_input: bool,

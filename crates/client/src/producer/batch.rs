@@ -321,8 +321,8 @@ impl ProducerBatch {
         let mut parts: Queue = Queue::new();
         for (record, &message) in records.iter().zip(message.iter()) {
             let record = record?;
-            let headers: SmallVec<[_; 4]> = record.headers.collect();
-            let headers: SmallVec<[_; 4]> = headers.iter().map(|h| (h.key.as_ref(), h.value)).collect();
+            let headers: SmallVec<_, 4> = record.headers.collect();
+            let headers: SmallVec<_, 4> = headers.iter().map(|h| (h.key.as_ref(), h.value)).collect();
             let new = NewRecord {
                 partition: None,
                 timestamp: record.timestamp,

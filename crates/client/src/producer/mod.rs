@@ -103,7 +103,7 @@ pub struct SendResult {
 }
 
 /// Batches of a Produce request in flight.
-type ProduceCall = SmallVec<[(SlotIndex, u64); 2]>;
+type ProduceCall = SmallVec<(SlotIndex, u64), 2>;
 
 /// Context of a request in flight.
 #[derive(Clone, Debug)]

@@ -199,7 +199,7 @@ impl Collector {
         self.parts.push(Part {
             partition: partition.clone(),
             records: Vec::with_capacity(TYPICAL_POLL_SIZE),
-            epochs: EpochStarts::from_buf([(0, epoch)]),
+            epochs: EpochStarts::inline([(0, epoch)]),
             foreign: Vec::new(),
         });
     }

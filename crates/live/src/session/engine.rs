@@ -273,7 +273,7 @@ fn process_event(at: SimTime, node: &str, event: &ProcEvent) -> Option<Event> {
 fn append(output: &mut String, text: &str) {
     output.push_str(text);
     if output.len() > MAX_OUTPUT_BYTES {
-        let middle = (output.len() / 2..).find(|at| output.is_char_boundary(*at));
-        output.replace_range(..middle.unwrap_or(0), "[earlier output was dropped]\n");
+        let middle = output.ceil_char_boundary(output.len() / 2);
+        output.replace_range(..middle, "[earlier output was dropped]\n");
     }
 }

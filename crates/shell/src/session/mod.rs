@@ -292,9 +292,7 @@ impl Shell {
         if !self.host.screen.is_empty() {
             self.host.recent_output.clone_from(&self.host.screen);
             let shown = &mut self.host.recent_output;
-            let limit =
-                (0..=RECENT_OUTPUT_BYTES.min(shown.len())).rev().find(|index| shown.is_char_boundary(*index));
-            shown.truncate(limit.unwrap_or(0));
+            shown.truncate(shown.floor_char_boundary(RECENT_OUTPUT_BYTES));
         }
         let text_of = |path: String| {
             (path.clone(), self.host.files.text(&path).map_or(String::new(), |t| t.to_string()))

@@ -22,10 +22,10 @@ impl Channel {
 
     /// Sends a message with a single write, so that the peer wakes once.
     pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
-        let mut buffer = std::mem::take(&mut self.buffer);
-        buffer.clear();
-        buffer.extend([0; HEADER_BYTES]);
-        self.buffer = postcard::to_extend(message, buffer).map_err(io::Error::other)?;
+        self.buffer.clear();
+        self.buffer.extend([0; HEADER_BYTES]);
+        postcard::to_extend(message, &mut self.buffer).map_err(io::Error::other)?;
+
         let length = (self.buffer.len() - HEADER_BYTES) as u64;
         self.buffer[..HEADER_BYTES].copy_from_slice(&length.to_le_bytes());
         self.output.write_all(&self.buffer)
@@ -39,6 +39,6 @@ impl Channel {
         if (&mut self.input).take(length).read_to_end(&mut self.buffer)? as u64 != length {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        postcard::from_bytes(&self.buffer).map_err(io::Error::other)
+        postcard::from_bytes_exact(&self.buffer).map_err(io::Error::other)
     }
 }

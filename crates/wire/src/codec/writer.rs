@@ -351,7 +351,7 @@ impl Writer {
             self.fail(EncodeError::TooLong { len: size });
             return;
         };
-        let mut encoded: SmallVec<[u8; 5]> = SmallVec::new();
+        let mut encoded: SmallVec<u8, 5> = SmallVec::new();
         while size >= 0x80 {
             encoded.push(size as u8 | 0x80);
             size >>= 7;

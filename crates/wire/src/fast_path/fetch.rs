@@ -210,7 +210,7 @@ pub struct Response {
     /// Zero if the response has no topic.
     pub topic_id: Uuid,
     /// In response order.
-    pub partitions: SmallVec<[Partition; 2]>,
+    pub partitions: SmallVec<Partition, 2>,
 }
 
 impl Response {

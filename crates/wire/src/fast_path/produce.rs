@@ -31,7 +31,7 @@ pub struct Request {
     pub timeout_ms: i32,
     pub topic_id: Uuid,
     /// In request order.
-    pub partitions: SmallVec<[PartitionData; 2]>,
+    pub partitions: SmallVec<PartitionData, 2>,
 }
 
 impl Request {

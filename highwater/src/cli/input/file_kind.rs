@@ -175,8 +175,7 @@ fn has_element(text: &str, opening: &str) -> bool {
 fn is_scenario_in_yaml(text: &str) -> bool {
     let top_level = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
     let keys: Vec<&str> = top_level.filter_map(|line| Some(line.split_once(':')?.0)).collect();
-    let fields = scenario::format::SCENARIO_OBJECT.fields;
-    let known = keys.iter().filter(|key| fields.iter().any(|field| field.name == **key)).count();
+    let known = keys.iter().filter(|key| scenario::format::is_scenario_key(key)).count();
     !text.starts_with(['{', '/'])
         && keys.iter().any(|key| SCENARIO_KEYS.contains(key))
         && 2 * known > keys.len()

@@ -63,10 +63,7 @@ const CONFIG: Schema = Schema::Map(&Schema::Scalar);
 const IDS: Schema = Schema::List(&Schema::Int(0, 1_000_000));
 
 /// Schema of a scenario file.
-pub const SCENARIO: Schema = Schema::Object(&SCENARIO_OBJECT);
-
-// Separate, because Rust 1.88 does not extend the lifetime of a temporary inside a tuple variant.
-pub const SCENARIO_OBJECT: Object = Object {
+pub const SCENARIO: Schema = Schema::Object(&Object {
     id: ObjectId::Scenario,
     name: "a scenario",
     doc: "A scenario is one JSON object. It may have comments and trailing commas. It needs `steps`, and \
@@ -147,7 +144,12 @@ pub const SCENARIO_OBJECT: Object = Object {
         chapter::LANGUAGE,
         chapter::LABELS,
     ],
-};
+});
+
+/// Returns true if a scenario can have this key at its top level.
+pub fn is_scenario_key(key: &str) -> bool {
+    matches!(SCENARIO, Schema::Object(object) if object.fields.iter().any(|field| field.name == key))
+}
 
 const CLUSTER: Schema = Schema::Object(&Object {
     id: ObjectId::Cluster,
@@ -355,8 +357,7 @@ pub(crate) const TOPIC: Schema = Schema::Object(&Object {
     ],
 });
 
-// Rust 1.88 does not compile this as a `const`, because it borrows the static `STEP`.
-static VARIANT: Schema = Schema::Object(&Object {
+const VARIANT: Schema = Schema::Object(&Object {
     id: ObjectId::Variant,
     name: "a variant",
     doc: "A variant is the same scenario with something changed.",

@@ -376,7 +376,7 @@ impl Accumulator {
     }
 
     /// Returns the brokers that have ready batches.
-    pub fn due_nodes(&mut self, now: Instant) -> SmallVec<[i32; 8]> {
+    pub fn due_nodes(&mut self, now: Instant) -> SmallVec<i32, 8> {
         while let Some(&(ready_at, index)) = self.ready_at.first() {
             if ready_at > now {
                 break;
@@ -391,7 +391,7 @@ impl Accumulator {
         // A broker's ready partitions may have moved to another leader since.
         let nodes = &self.nodes;
         self.due_nodes.retain(|node| nodes.get(node).is_some_and(|queue| !queue.slots.is_empty()));
-        SmallVec::from_slice(self.due_nodes.iter().as_slice())
+        SmallVec::from(self.due_nodes.iter().as_slice())
     }
 
     /// Returns the next time at which a batch becomes ready or expires.
@@ -415,7 +415,7 @@ impl Accumulator {
         self.due_nodes.remove(&node);
         let Some(queue) = self.nodes.get_mut(&node) else { return Ok(Vec::new()) };
         queue.due_since = None;
-        let mut order: SmallVec<[SlotIndex; 8]> = SmallVec::from_slice(queue.slots.iter().as_slice());
+        let mut order: SmallVec<SlotIndex, 8> = SmallVec::from(queue.slots.iter().as_slice());
         if let Some(from) = queue.drain_start {
             let before = order.partition_point(|index| *index < from);
             order.rotate_left(before);

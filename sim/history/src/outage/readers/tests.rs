@@ -69,10 +69,7 @@ impl Readers {
             partition: orders(),
             poll: 1,
             records: offsets.map(|offset| PolledRecord { offset, message }).collect(),
-            epochs: EpochStarts::from_buf([(
-                0,
-                TopicEpoch { topic_id: wire::Uuid([1; 16]), leader_epoch: 0 },
-            )]),
+            epochs: EpochStarts::inline([(0, TopicEpoch { topic_id: wire::Uuid([1; 16]), leader_epoch: 0 })]),
             foreign: Vec::new(),
             processing_from: ms(at).mono(),
             per_record: Nanos::from_millis(per_record),
