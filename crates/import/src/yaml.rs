@@ -6,7 +6,9 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::LazyLock;
 
+use regex::Regex;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
 
 use super::location::Passage;
@@ -19,6 +21,8 @@ use crate::rules;
 const MAX_DEPTH: usize = 64;
 /// Maximum number of entries in a file, counting those of an alias each time.
 const MAX_ENTRIES: usize = 100_000;
+/// Maximum number of quoted texts with too little indentation. The file is parsed again for each of them.
+const MAX_UNINDENTED_TEXTS: usize = 100;
 
 const HELP: &str = "correct the YAML; for a compose file, `docker compose config` shows how Docker reads it";
 
@@ -241,18 +245,45 @@ pub fn documents(origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
     }
 }
 
+/// Parses a file as Docker does, which accepts less indentation than YAML 1.2: for a closing bracket, and for the further
+/// lines of a quoted text. Indenting such lines does not change their meaning.
 pub fn parse(origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
     let text = &*origin.text;
-    // Docker's parser accepts a closing bracket in the column of its key, which is common but invalid in YAML
-    // 1.2. Indenting such lines does not change their meaning.
     parse_strict(text, origin).or_else(|error| {
         let closes = |line: &str| line.trim_start().starts_with([']', '}']);
         let indented = |line: &str| {
             format!("{}{line}\n", if closes(line) { " ".repeat(MAX_DEPTH) } else { String::new() })
         };
-        let text: String = text.lines().map(indented).collect();
-        parse_strict(&text, origin).map_err(|_| error)
+        let with_brackets: String = text.lines().map(indented).collect();
+
+        // Brackets come second, because their lines may also be those of a block of text.
+        let mut attempts = [text.to_owned(), with_brackets].into_iter();
+        attempts.find_map(|text| parse_indenting_quotes(text, origin)).ok_or(error)
     })
+}
+
+/// Indents each quoted text at which the parser stops. Returns `None` if the file has another error.
+fn parse_indenting_quotes(mut text: String, origin: &Rc<Origin>) -> Option<Parsed> {
+    static QUOTED: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"(?s)^("([^"\\]|\\.)*"|'([^']|'')*')"#).expect("the pattern is valid"));
+
+    let mut previous = None;
+    for _ in 0..=MAX_UNINDENTED_TEXTS {
+        let Location { line, column, .. } = match parse_strict(&text, origin) {
+            Ok(parsed) => return Some(parsed),
+            Err(error) => error.location,
+        };
+        if previous.replace((line, column)) == Some((line, column)) {
+            return None;
+        }
+
+        let line_start: usize = text.split_inclusive('\n').take(line.checked_sub(1)?).map(str::len).sum();
+        let start = line_start + text[line_start..].char_indices().nth(column.checked_sub(1)?)?.0;
+        let quoted = QUOTED.find(&text[start..])?.as_str();
+        let indented = quoted.replace('\n', &format!("\n{}", " ".repeat(MAX_DEPTH)));
+        text.replace_range(start..start + quoted.len(), &indented);
+    }
+    None
 }
 
 fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
@@ -477,6 +508,24 @@ mod tests {
                 .contains("a.yml:2: invalid YAML: this line has a no-break")
         );
         assert_eq!(location("a:\n  <<: text\n").line, 3);
+    }
+
+    /// The expected values are those of Go's parser, which Docker and Kubernetes use.
+    #[test]
+    fn a_quoted_text_may_go_on_at_any_column() {
+        let text = "é:\n  - \"\n    echo \\\"ä\\\"\n  \"\n  - 'it''s\n\n  [x\n  ]'\n  - ö: \"a \\\nb\"\n  - |\n    \"\n";
+        let items = read(text).unwrap().unwrap().field("é").unwrap().items();
+
+        assert_eq!(items[0].text(), Some(" echo \"ä\" "));
+        assert_eq!(items[1].text(), Some("it's\n[x ]"));
+        assert_eq!(items[2].field("ö").unwrap().text(), Some("a b"));
+        assert_eq!((items[3].text(), items[2].line), (Some("\"\n"), 9));
+    }
+
+    #[test]
+    fn a_forgotten_quote_is_reported_where_its_text_begins() {
+        assert_eq!(read("a: 1\nb: \"x\nc: 2\nd: \"y\"\n").unwrap_err().location.line, 2);
+        assert_eq!(read("a: 1\nb: \"x\nc: 2\n").unwrap_err().location.line, 2);
     }
 
     #[test]
