@@ -96,6 +96,7 @@ fn project(version: &str) -> String {
     };
     let dependencies = [
         dependency("org.apache.kafka", "kafka_2.13", version),
+        // The version that Kafka 4.3.1 is built with.
         dependency("org.slf4j", "slf4j-api", "1.7.36"),
         dependency("org.slf4j", "slf4j-simple", "1.7.36"),
     ];
