@@ -1,5 +1,6 @@
 //! JSON with comments and positions, its check against a schema, and the conversion of its values.
 
+mod control_characters;
 pub(crate) mod description;
 pub(crate) mod lines;
 pub mod nearest;

@@ -1,5 +1,7 @@
-//! Hints for JSON syntax errors with common causes: text pasted from a document, and backslashes in paths and
-//! patterns.
+//! Hints for JSON syntax errors with common causes: text pasted from a document, backslashes in paths and patterns,
+//! and units without quotation marks.
+
+use std::ops::Range;
 
 use jsonc_parser::errors::{ParseError, ParseErrorKind};
 
@@ -29,6 +31,11 @@ pub(crate) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
     {
         return invalid_escape(span.start, escaped, error);
     }
+    if let Some(unquoted) = number_with_unit(text, span.start) {
+        let value = &text[unquoted.clone()];
+        return Diagnostic::new(unquoted, format!("not JSON: {value} is not a number"))
+            .help(format!("write it as a string: \"{value}\""));
+    }
     let message = error.kind().to_string();
     let mut chars = message.chars();
     let first: String = chars.next().into_iter().flat_map(char::to_lowercase).collect();
@@ -43,6 +50,20 @@ pub(crate) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
             diagnostic.help("a scenario is one JSON object; // comments and trailing commas are accepted")
         }
     }
+}
+
+/// Returns the span of a value such as `5s` or `50/s` that lacks its quotation marks, if the parser stopped at its unit.
+fn number_with_unit(text: &str, error_at: usize) -> Option<Range<usize>> {
+    let is_part = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '/' | '%');
+    let (before, after) = text.split_at_checked(error_at)?;
+    let span = before.trim_end_matches(is_part).len()..text.len() - after.trim_start_matches(is_part).len();
+
+    let value = &text[span.clone()];
+    let starts_as_number = value.trim_start_matches('-').starts_with(|c: char| c.is_ascii_digit());
+    let has_unit = value.ends_with(|c: char| c.is_ascii_alphabetic() || c == '%');
+    // Then it is an earlier string that lacks a quotation mark.
+    let is_quoted = text[..span.start].ends_with('"');
+    (starts_as_number && has_unit && !is_quoted).then_some(span)
 }
 
 const STRAIGHT_QUOTE_HINT: &str =

@@ -1,13 +1,15 @@
 //! A JSON tree that records the source span of every key and value.
 //!
-//! Comments and trailing commas are the only accepted extensions of JSON. Duplicate keys are rejected.
+//! The accepted extensions of JSON are comments, trailing commas, and control characters in strings. Duplicate keys are
+//! rejected.
 
 use std::ops::Range;
 
 use jsonc_parser::ast;
+use jsonc_parser::errors::ParseErrorKind;
 use wire::sorted::SortedSet;
 
-use super::syntax_hints;
+use super::{control_characters, syntax_hints};
 use crate::diagnostic::Diagnostic;
 
 /// A JSON value with its source span.
@@ -61,12 +63,21 @@ pub(crate) fn parse_value(text: &str) -> Result<Option<Tree>, Diagnostic> {
         allow_extended_string_escapes: false,
         ..Default::default()
     };
-    let parsed = jsonc_parser::parse_to_ast(text, &Default::default(), &options)
-        .map_err(|error| syntax_hints::diagnostic(text, &error))?;
-    parsed.value.map(convert).transpose()
+
+    let masked;
+    let parsed = match jsonc_parser::parse_to_ast(text, &Default::default(), &options) {
+        Err(error) if matches!(error.kind(), ParseErrorKind::String(_)) => {
+            masked = control_characters::mask(text);
+            jsonc_parser::parse_to_ast(&masked, &Default::default(), &options)
+        }
+        parsed => parsed,
+    };
+
+    let parsed = parsed.map_err(|error| syntax_hints::diagnostic(text, &error))?;
+    parsed.value.map(|value| convert(value, text)).transpose()
 }
 
-fn convert(value: ast::Value<'_>) -> Result<Tree, Diagnostic> {
+fn convert(value: ast::Value<'_>, source: &str) -> Result<Tree, Diagnostic> {
     use jsonc_parser::common::Ranged;
     let range = value.range();
     let span = range.start..range.end;
@@ -74,15 +85,20 @@ fn convert(value: ast::Value<'_>) -> Result<Tree, Diagnostic> {
         ast::Value::NullKeyword(_) => Kind::Null,
         ast::Value::BooleanLit(b) => Kind::Bool(b.value),
         ast::Value::NumberLit(n) => Kind::Number(n.value.to_owned()),
-        ast::Value::StringLit(s) => Kind::Text(s.value.into_owned()),
-        ast::Value::Array(a) => Kind::List(a.elements.into_iter().map(convert).collect::<Result<_, _>>()?),
+        ast::Value::StringLit(s) => Kind::Text(
+            control_characters::unmask(&source[span.clone()]).unwrap_or_else(|| s.value.into_owned()),
+        ),
+        ast::Value::Array(a) => {
+            Kind::List(a.elements.into_iter().map(|it| convert(it, source)).collect::<Result<_, _>>()?)
+        }
         ast::Value::Object(o) => {
             let mut entries: Vec<Entry> = Vec::with_capacity(o.properties.len());
             let mut keys = SortedSet::new();
             for property in o.properties {
                 let name = property.name.range();
                 let key_span = name.start..name.end;
-                let key = property.name.into_string();
+                let key = control_characters::unmask(&source[key_span.clone()])
+                    .unwrap_or_else(|| property.name.into_string());
                 if !keys.insert(key.clone()) {
                     return Err(Diagnostic::new(
                         key_span,
@@ -90,7 +106,7 @@ fn convert(value: ast::Value<'_>) -> Result<Tree, Diagnostic> {
                     )
                     .help("remove one of the two"));
                 }
-                entries.push(Entry { key, key_span, value: convert(property.value)? });
+                entries.push(Entry { key, key_span, value: convert(property.value, source)? });
             }
             Kind::Map(entries)
         }
@@ -297,6 +313,8 @@ mod tests {
             ("{ “title”: 1 }", 2..5, "found the quotation mark “, expected \"", "straight"),
             ("{ \"title”: \"x\" }", 14..15, "not JSON: ", "the quotation mark ” before it"),
             ("```json\n{}\n```", 0..3, "marks code", "remove this line"),
+            (r#"{ "wait": 1.5s }"#, 10..14, "1.5s is not a number", r#""1.5s""#),
+            (r#"{ "wait”: "5s" }"#, 13..14, "not JSON: ", "the quotation mark ” before it"),
             ("{ 'title': 1 }", 2..3, "single-quoted", "one JSON object"),
             (r#"["/a:\d+/"]"#, 5..7, r"\d is not an escape", r"\\d"),
             (r#"["C:\kafka"]"#, 4..6, r"\k is not an escape", r"\\k"),
@@ -313,7 +331,22 @@ mod tests {
         assert_eq!(number.to_string(), "[0.5,5.0,-7,12345678901234567890]");
     }
 
+    #[test]
+    fn a_string_may_have_tabs_and_line_breaks() {
+        let text =
+            "// 3\" disks\r\n{ \"a\tb\": /* \" */ [\"é \\\"//\r\n\t\\n\", \"c d\"], // \"\n\t\"e\": 1 }";
+        let tree = parse(text).unwrap();
+
+        assert_eq!(tree.to_json(), serde_json::json!({ "a\tb": ["é \"//\r\n\t\n", "c d"], "e": 1 }));
+        assert_eq!(&text[tree.field("e").unwrap().span.clone()], "1");
+    }
+
     proptest! {
+        #[test]
+        fn control_characters_need_no_escape(text in "[\\x00-\\x20a/*é]{0,20}") {
+            prop_assert_eq!(parse(&format!("[\"{text}\"]")).unwrap().to_json(), serde_json::json!([text]));
+        }
+
         #[test]
         fn arbitrary_input_does_not_panic(text in r#"[ \[\]{}:,"'\\0-9a-fnutrx.+/*\-“é😀\n]{0,40}"#) {
             match parse(&text) {
