@@ -3,12 +3,12 @@
 //! The parser is `saphyr-parser`. Anchored parts are shared, not copied, and depth and size are bounded: a file of a few
 //! lines cannot grow into gigabytes.
 
+mod indentation;
+
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::LazyLock;
 
-use regex::Regex;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
 
 use super::location::Passage;
@@ -21,8 +21,6 @@ use crate::rules;
 const MAX_DEPTH: usize = 64;
 /// Maximum number of entries in a file, counting those of an alias each time.
 const MAX_ENTRIES: usize = 100_000;
-/// Maximum number of quoted texts with too little indentation. The file is parsed again for each of them.
-const MAX_UNINDENTED_TEXTS: usize = 100;
 
 const HELP: &str = "correct the YAML; for a compose file, `docker compose config` shows how Docker reads it";
 
@@ -245,45 +243,15 @@ pub fn documents(origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
     }
 }
 
-/// Parses a file as Docker does, which accepts less indentation than YAML 1.2: for a closing bracket, and for the further
-/// lines of a quoted text. Indenting such lines does not change their meaning.
+/// Parses a file, and accepts as little [`indentation`] as Docker does.
 pub fn parse(origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
     let text = &*origin.text;
-    parse_strict(text, origin).or_else(|error| {
-        let closes = |line: &str| line.trim_start().starts_with([']', '}']);
-        let indented = |line: &str| {
-            format!("{}{line}\n", if closes(line) { " ".repeat(MAX_DEPTH) } else { String::new() })
-        };
-        let with_brackets: String = text.lines().map(indented).collect();
+    let parse_indented = |text: String| parse_strict(&indentation::indent_quoted_texts(text), origin);
 
-        // Brackets come second, because their lines may also be those of a block of text.
-        let mut attempts = [text.to_owned(), with_brackets].into_iter();
-        attempts.find_map(|text| parse_indenting_quotes(text, origin)).ok_or(error)
+    parse_strict(text, origin).or_else(|_| parse_indented(text.to_owned())).or_else(|error| {
+        // Brackets come last, because their lines may also be those of a block of text.
+        parse_indented(indentation::indent_closing_brackets(text)).map_err(|_| error)
     })
-}
-
-/// Indents each quoted text at which the parser stops. Returns `None` if the file has another error.
-fn parse_indenting_quotes(mut text: String, origin: &Rc<Origin>) -> Option<Parsed> {
-    static QUOTED: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r#"(?s)^("([^"\\]|\\.)*"|'([^']|'')*')"#).expect("the pattern is valid"));
-
-    let mut previous = None;
-    for _ in 0..=MAX_UNINDENTED_TEXTS {
-        let Location { line, column, .. } = match parse_strict(&text, origin) {
-            Ok(parsed) => return Some(parsed),
-            Err(error) => error.location,
-        };
-        if previous.replace((line, column)) == Some((line, column)) {
-            return None;
-        }
-
-        let line_start: usize = text.split_inclusive('\n').take(line.checked_sub(1)?).map(str::len).sum();
-        let start = line_start + text[line_start..].char_indices().nth(column.checked_sub(1)?)?.0;
-        let quoted = QUOTED.find(&text[start..])?.as_str();
-        let indented = quoted.replace('\n', &format!("\n{}", " ".repeat(MAX_DEPTH)));
-        text.replace_range(start..start + quoted.len(), &indented);
-    }
-    None
 }
 
 fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
@@ -523,6 +491,16 @@ mod tests {
     }
 
     #[test]
+    fn unindented_quotes_hide_neither_values_nor_errors() {
+        let quoted = "  - \"\n  \ta\n  \" # text\n";
+        let many = format!("a: \"\u{a0}\"\nb:\n{}c: [\n]\n", quoted.repeat(3));
+        let items = read(&many).unwrap().unwrap().field("b").unwrap().items();
+        assert_eq!(items.iter().map(|item| item.text().unwrap()).collect::<Vec<_>>(), [" a "; 3]);
+
+        assert_eq!(read(&format!("b:\n{quoted} c: 1\n")).unwrap_err().location.line, 5);
+    }
+
+    #[test]
     fn a_forgotten_quote_is_reported_where_its_text_begins() {
         assert_eq!(read("a: 1\nb: \"x\nc: 2\nd: \"y\"\n").unwrap_err().location.line, 2);
         assert_eq!(read("a: 1\nb: \"x\nc: 2\n").unwrap_err().location.line, 2);
@@ -550,7 +528,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn parser_never_panics(text in "[-a-c:#&*<>|?!%@'\"{}\\[\\], \n\t~]{0,60}") {
+        fn parser_never_panics(text in "[-a-cé:#&*<>|?!%@'\"{}\\[\\], \r\n\t~]{0,60}") {
             let _ = read(&text);
         }
     }

@@ -1,0 +1,62 @@
+//! Indents the lines that Docker and Kubernetes accept with less indentation than YAML 1.2 demands.
+//!
+//! Spaces at the start of these lines are no part of any value, and no line changes its number.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+use saphyr_parser::{Marker, Parser};
+
+use super::MAX_DEPTH;
+
+/// The parser starts again after each repair. This limit on all the bytes that it reads keeps a large file from taking
+/// minutes. Beyond it, the next text with too little indentation is an error.
+const MAX_REPARSED_BYTES: usize = 8 << 20;
+
+fn indentation() -> String {
+    " ".repeat(MAX_DEPTH)
+}
+
+/// Indents each line that starts with a closing bracket, which often stands in the column of its key.
+pub(super) fn indent_closing_brackets(text: &str) -> String {
+    let closes = |line: &str| line.trim_start().starts_with([']', '}']);
+    let indented =
+        |line: &str| format!("{}{line}\n", if closes(line) { indentation() } else { String::new() });
+    text.lines().map(indented).collect()
+}
+
+/// Indents the further lines of each quoted text at which the parser stops.
+pub(super) fn indent_quoted_texts(mut text: String) -> String {
+    // If more than a comment or punctuation follows the second quotation mark, the user has forgotten one.
+    static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?s)^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*')[ \t]*(?:$|[\r\n#,\]}])"#)
+            .expect("the pattern is valid")
+    });
+
+    let mut reparsed_bytes = 0;
+    while reparsed_bytes < MAX_REPARSED_BYTES {
+        reparsed_bytes += text.len();
+        let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else { break };
+        let Some(start) = byte_offset(&text, error.marker()) else { break };
+
+        // The parser has both errors only within a quoted text, and tells its errors apart only by their words.
+        match error.info() {
+            "tab cannot be used as indentation" => text.insert_str(start, &indentation()),
+            "invalid indentation in quoted scalar" => {
+                let Some(quoted) = QUOTED.captures(&text[start..]).and_then(|found| found.get(1)) else {
+                    break;
+                };
+                let indented = quoted.as_str().replace('\n', &format!("\n{}", indentation()));
+                text.replace_range(start..start + quoted.len(), &indented);
+            }
+            _ => break,
+        }
+    }
+    text
+}
+
+fn byte_offset(text: &str, marker: &Marker) -> Option<usize> {
+    let line_start: usize = text.split_inclusive('\n').take(marker.line() - 1).map(str::len).sum();
+    let (in_line, _) = text[line_start..].char_indices().nth(marker.col())?;
+    Some(line_start + in_line)
+}
