@@ -1,3 +1,4 @@
+// Jackson 2, which comes with Avro.
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.ByteArrayOutputStream;

@@ -141,7 +141,7 @@ fn parse(Source { name, text }: &Source) -> Result<FileDescriptorProto, SchemaEr
     })
 }
 
-/// The parser is recursive, and has no limit of its own.
+/// The parser is recursive, and limits only the nesting of messages.
 const MAX_NESTING: usize = 32;
 
 /// Returns the greatest depth of braces outside comments and strings.
