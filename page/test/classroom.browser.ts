@@ -30,7 +30,7 @@ async function click(page: Page, ...names: (string | RegExp)[]): Promise<void> {
 
 async function act(page: Page, target: string, name: string): Promise<void> {
   await cluster(page)
-    .getByRole("button", { name: `${target}, ` })
+    .getByRole("button", { description: `${target}, ` })
     .click();
   await page.getByRole("menuitem", { name, exact: true }).click();
 }

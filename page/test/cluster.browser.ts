@@ -31,11 +31,11 @@ after(async () => {
 });
 
 const show = (shown: Shown) => page.evaluate((shown) => harness.show(shown), shown);
-const focused = () => page.evaluate(() => document.activeElement?.getAttribute("aria-label") ?? "");
+const focused = () => page.evaluate(() => document.activeElement?.getAttribute("title") ?? "");
 
 test("a broker's menu works by keyboard, and offers what its status allows", async () => {
   await show({ brokers: 3, partitions: 1 });
-  await page.getByRole("button", { name: "broker-1, running" }).press("Space");
+  await page.getByRole("button", { description: "broker-1, running" }).press("Space");
   const items = () => page.getByRole("menuitem").allInnerTexts();
   assert.deepEqual((await items()).slice(0, 5), [
     "Kill",

@@ -99,10 +99,7 @@ async function send(count: number, key: string): Promise<void> {
 }
 
 async function choose(node: string, act: string): Promise<void> {
-  await page
-    .locator(`.stage button[aria-label^="${node},"], .stage button[aria-label="${node}"]`)
-    .first()
-    .press("Enter");
+  await page.locator(`.stage button[title^="${node},"], .stage button[title="${node}"]`).first().press("Enter");
   await page.getByRole("menuitem", { name: act, exact: true }).press("Enter");
 }
 
@@ -113,7 +110,7 @@ async function measureDelay(title: string, node: string, rounds: number): Promis
     const paused = round % 2 === 0;
     const shownAt = page.waitForFunction(
       ([node, paused]) =>
-        !!document.querySelector(`.stage [aria-label^="${node},"][aria-label*=paused]`) === paused && Date.now(),
+        !!document.querySelector(`.stage [title^="${node},"][title*=paused]`) === paused && Date.now(),
       [node, paused] as const,
     );
     await step({ [paused ? "pause" : "resume"]: node });

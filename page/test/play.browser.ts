@@ -27,7 +27,7 @@ const cluster = (page: Page) => page.getByRole("region", { name: "Cluster", exac
 const printed = (page: Page, text: string | RegExp) => page.getByRole("log").filter({ hasText: text }).waitFor();
 const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).press("Enter");
 const broker = (page: Page, id: number, status: string) =>
-  cluster(page).getByRole("button", { name: new RegExp(`^broker-${id}, ${status}`) });
+  cluster(page).getByRole("button", { description: new RegExp(`^broker-${id}, ${status}`) });
 
 async function enter(page: Page, text: string): Promise<void> {
   await page.getByRole("textbox", { name: "Command" }).fill(text);
@@ -71,7 +71,7 @@ test("clicks build and break a cluster, are undone, and travel in a link", async
   const ms = await page.getByRole("menuitem", { name: "Kill" }).evaluate(async (item: HTMLElement) => {
     const started = performance.now();
     item.click();
-    while (document.querySelector('[aria-label^="broker-1, dead"]') === null) await new Promise(requestAnimationFrame);
+    while (document.querySelector('[title^="broker-1, dead"]') === null) await new Promise(requestAnimationFrame);
     return performance.now() - started;
   });
   context.diagnostic(`a click shows its effect after ${Math.round(ms)} ms`);

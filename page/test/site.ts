@@ -107,16 +107,16 @@ test("a link from free play reproduces its run in another profile, on a phone", 
   await page.getByRole("link", { name: "break a cluster", exact: true }).click();
   await click(page, "Send A");
   await click(page, "Details");
-  await page.getByRole("button", { name: /^broker-1, running/ }).click();
+  await page.getByRole("button", { description: /^broker-1, running/ }).click();
   await page.getByRole("menuitem", { name: "Kill" }).click();
-  await page.getByRole("button", { name: /^broker-1, dead/ }).waitFor();
+  await page.getByRole("button", { description: /^broker-1, dead/ }).waitFor();
   const sent = await digest(page);
   await click(page, "Copy a link");
   await page.getByText("Copied.").waitFor();
 
   const linked = await visit(await page.evaluate(() => navigator.clipboard.readText()), PHONE);
   await linked.getByText("the digest is the same").waitFor();
-  await linked.getByRole("button", { name: /^broker-1, dead/ }).waitFor();
+  await linked.getByRole("button", { description: /^broker-1, dead/ }).waitFor();
   assert.equal(await digest(linked), sent);
   await assertFits(linked);
 });
@@ -127,7 +127,7 @@ test("the site opens on the course, where Try works and the manual is one click 
 
   await page.getByRole("button", { name: "The leader dies" }).click();
   await page.getByRole("tab", { name: "Try" }).click();
-  await page.getByRole("button", { name: /^broker-1, running/ }).click();
+  await page.getByRole("button", { description: /^broker-1, running/ }).click();
   await page.getByRole("menuitem", { name: "Kill" }).click();
   await page.getByRole("heading", { name: "You killed broker-1" }).waitFor();
 });

@@ -16,14 +16,16 @@ interface ActorProps {
 
 export function Actor({ view: { actions }, name, about, class: kind, children }: ActorProps) {
   const label = [nameOfTarget(name), ...about].filter(Boolean).join(", ");
-  const shared = { class: classes("cv-actor", kind), "aria-label": label, title: label };
+  const shared = { class: classes("cv-actor", kind), title: label };
   if (!actions?.targets.includes(name)) {
     return (
-      <div role="img" {...shared}>
+      <div role="img" aria-label={label} {...shared}>
         {children}
       </div>
     );
   }
+
+  // Voice control finds a button by its visible text. So that text is its name, and the title is its description.
   return (
     <button
       type="button"
