@@ -257,12 +257,15 @@ fn an_invalid_schema_is_refused_with_its_place() {
         ("a.proto", "import 'a.proto';", "a.proto: it imports itself"),
         ("a.proto", "edition = '2023';", "a.proto:1: editions"),
         ("a.proto", "message A {} message B {}", "a.proto has several types: A, B"),
+        ("a.proto", &("message A {".repeat(32) + &"}".repeat(32)), "a.proto:1: reached maximum recursion"),
         ("a.proto", &"message A { // }\n".repeat(10_000), "a.proto: its braces"),
     ] {
         let error = compile(name, text, None).unwrap_err().to_string();
         assert!(error.starts_with(start), "{error}");
     }
-    proto(&("message A {".repeat(32) + &"}".repeat(32)));
+
+    // As in protoc, 31 messages can be nested.
+    proto(&("message A {".repeat(31) + "enum B { C = 0; }" + &"}".repeat(31)));
 }
 
 #[test]
