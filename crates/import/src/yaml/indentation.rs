@@ -11,7 +11,7 @@ use super::MAX_DEPTH;
 
 /// The parser starts again after each repair. This limit on all the bytes that it reads keeps a large file from taking
 /// minutes. Beyond it, the next text with too little indentation is an error.
-const MAX_REPARSED_BYTES: usize = 8 << 20;
+const MAX_REPARSED_BYTES: usize = 16 << 20;
 
 fn indentation() -> String {
     " ".repeat(MAX_DEPTH)
@@ -29,15 +29,15 @@ pub(super) fn indent_closing_brackets(text: &str) -> String {
 pub(super) fn indent_quoted_texts(mut text: String) -> String {
     // If more than a comment or punctuation follows the second quotation mark, the user has forgotten one.
     static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"(?s)^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*')[ \t]*(?:$|[\r\n#,\]}])"#)
+        Regex::new(r#"(?s)^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*')[ \t]*(?:$|[\r\n,\]}]|[ \t]#)"#)
             .expect("the pattern is valid")
     });
 
     let mut reparsed_bytes = 0;
     while reparsed_bytes < MAX_REPARSED_BYTES {
-        reparsed_bytes += text.len();
         let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else { break };
         let Some(start) = byte_offset(&text, error.marker()) else { break };
+        reparsed_bytes += start;
 
         // The parser has both errors only within a quoted text, and tells its errors apart only by their words.
         match error.info() {
@@ -53,6 +53,12 @@ pub(super) fn indent_quoted_texts(mut text: String) -> String {
         }
     }
     text
+}
+
+/// Returns the number of spaces that were added to a line, whose number counts from 1.
+pub(super) fn added_spaces(original: &str, indented: &str, line: usize) -> usize {
+    let length = |text: &str| text.lines().nth(line.saturating_sub(1)).map_or(0, str::len);
+    length(indented).saturating_sub(length(original))
 }
 
 fn byte_offset(text: &str, marker: &Marker) -> Option<usize> {

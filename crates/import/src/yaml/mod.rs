@@ -246,7 +246,14 @@ pub fn documents(origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
 /// Parses a file, and accepts as little [`indentation`] as Docker does.
 pub fn parse(origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
     let text = &*origin.text;
-    let parse_indented = |text: String| parse_strict(&indentation::indent_quoted_texts(text), origin);
+    let parse_indented = |changed: String| {
+        let indented = indentation::indent_quoted_texts(changed);
+        parse_strict(&indented, origin).map_err(|mut error| {
+            let Location { line, column, .. } = &mut error.location;
+            *column = column.saturating_sub(indentation::added_spaces(text, &indented, *line));
+            error
+        })
+    };
 
     parse_strict(text, origin).or_else(|_| parse_indented(text.to_owned())).or_else(|error| {
         // Brackets come last, because their lines may also be those of a block of text.
@@ -498,11 +505,14 @@ mod tests {
         assert_eq!(items.iter().map(|item| item.text().unwrap()).collect::<Vec<_>>(), [" a "; 3]);
 
         assert_eq!(read(&format!("b:\n{quoted} c: 1\n")).unwrap_err().location.line, 5);
+        let location = read("b: [\"a\nb\", @x]\n").unwrap_err().location;
+        assert_eq!((location.line, location.column), (2, 5));
     }
 
     #[test]
     fn a_forgotten_quote_is_reported_where_its_text_begins() {
         assert_eq!(read("a: 1\nb: \"x\nc: 2\nd: \"y\"\n").unwrap_err().location.line, 2);
+        assert_eq!(read("a: 1\nb: \"x\nc: \"#y\"\n").unwrap_err().location.line, 2);
         assert_eq!(read("a: 1\nb: \"x\nc: 2\n").unwrap_err().location.line, 2);
     }
 

@@ -14,9 +14,10 @@ fn is_control(character: char) -> bool {
 
 /// Replaces each control character within a string by a space.
 pub(super) fn mask(text: &str) -> Cow<'_, str> {
-    // Comments are matched too, because a quotation mark in them starts no string.
+    // Comments are matched too, because a quotation mark in them starts no string. A string without an end is masked, so
+    // that the parser reports the missing quotation mark.
     static STRING_OR_COMMENT: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"(?s)("(?:[^"\\]|\\.)*")|//[^\r\n]*|/\*.*?\*/"#).expect("the pattern is valid")
+        Regex::new(r#"(?s)("(?:[^"\\]|\\.)*"?)|//[^\r\n]*|/\*.*?\*/"#).expect("the pattern is valid")
     });
 
     STRING_OR_COMMENT.replace_all(text, |found: &Captures<'_>| match found.get(1) {

@@ -31,7 +31,9 @@ pub(crate) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
     {
         return invalid_escape(span.start, escaped, error);
     }
-    if let Some(unquoted) = number_with_unit(text, span.start) {
+    if matches!(error.kind(), ParseErrorKind::ExpectedComma)
+        && let Some(unquoted) = number_with_unit(text, span.start)
+    {
         let value = &text[unquoted.clone()];
         return Diagnostic::new(unquoted, format!("not JSON: {value} is not a number"))
             .help(format!("write it as a string: \"{value}\""));
@@ -59,7 +61,7 @@ fn number_with_unit(text: &str, error_at: usize) -> Option<Range<usize>> {
     let span = before.trim_end_matches(is_part).len()..text.len() - after.trim_start_matches(is_part).len();
 
     let value = &text[span.clone()];
-    let starts_as_number = value.trim_start_matches('-').starts_with(|c: char| c.is_ascii_digit());
+    let starts_as_number = value.trim_start_matches(['-', '.']).starts_with(|c: char| c.is_ascii_digit());
     let has_unit = value.ends_with(|c: char| c.is_ascii_alphabetic() || c == '%');
     // Then it is an earlier string that lacks a quotation mark.
     let is_quoted = text[..span.start].ends_with('"');
