@@ -81,14 +81,14 @@ test("min.insync.replicas refuses a producer with acks=all, but not its replacem
   await act(page, "broker-2", "Stop cleanly");
   await click(page, "Wait 10 s", "More", "Add a producer", "Add", "Wait 10 s");
   await cluster(page)
-    .getByRole("button", { name: /^producer-1, .*NOT_ENOUGH_REPLICAS.* 0 acknowledged, acks=all/ })
+    .getByRole("button", { description: /^producer-1, .*NOT_ENOUGH_REPLICAS.* 0 acknowledged, acks=all/ })
     .waitFor();
   await act(page, "producer-1", "Stop cleanly");
   await click(page, "More", "Add a producer");
   await page.getByRole("combobox", { name: "acks" }).selectOption("1");
   await click(page, "Add", "Wait 10 s");
   await cluster(page)
-    .getByRole("button", { name: /^producer-2, .* 2\d acknowledged, acks=1/ })
+    .getByRole("button", { description: /^producer-2, .* 2\d acknowledged, acks=1/ })
     .waitFor();
   await cluster(page)
     .getByRole("img", { name: /^producer-1, stopped/ })

@@ -30,7 +30,7 @@ test("a lab is branched twice by keyboard, parts from its source at the fault, a
   const original = await digest(page);
 
   // The timelines of the two runs differ only after the kill at 10 s, but messages wait from the cut on.
-  await press(page, /^broker-2, running/);
+  await activate(page, page.getByRole("button", { description: /^broker-2, running/ }));
   const items = await page.getByRole("menuitem").allInnerTexts();
   for (let item = 0; item < items.indexOf("Cut from broker-1"); item++) await page.keyboard.press("ArrowDown");
   await page.keyboard.press("Enter");
@@ -43,7 +43,7 @@ test("a lab is branched twice by keyboard, parts from its source at the fault, a
     await page.keyboard.press("ArrowRight");
   }
   await page.keyboard.press("w");
-  await press(page, "broker-2");
+  await activate(page, page.getByRole("region", { name: "What if" }).getByRole("button", { name: "broker-2" }));
   await press(page, /^dies instead of broker-1/);
   await page.getByText("What if broker-2 dies instead of broker-1?").waitFor();
   await page.getByRole("region", { name: "The new run" }).getByText("But broker 2 is dead.").waitFor();
