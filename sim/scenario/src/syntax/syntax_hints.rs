@@ -31,7 +31,7 @@ pub(crate) fn diagnostic(text: &str, error: &ParseError) -> Diagnostic {
     {
         return invalid_escape(span.start, escaped, error);
     }
-    if matches!(error.kind(), ParseErrorKind::ExpectedComma)
+    if matches!(error.kind(), ParseErrorKind::ExpectedComma | ParseErrorKind::UnexpectedWord)
         && let Some(unquoted) = number_with_unit(text, span.start)
     {
         let value = &text[unquoted.clone()];
