@@ -1,4 +1,4 @@
-//! Measures speed relative to kafka-protocol 0.18 in the same run. Run `cargo bench` in this directory.
+//! Measures speed relative to kafka-protocol 0.19 in the same run. Run `cargo bench` in this directory.
 //!
 //! The budget is a ratio of 1.0 for messages, 10 ns for a batch header and 1 µs for 100 records. Lines over
 //! budget are marked with `!`.

@@ -1,4 +1,4 @@
-//! Differential tests against kafka-protocol 0.18, the most widely used Rust implementation.
+//! Differential tests against kafka-protocol 0.19, the most widely used Rust implementation.
 //!
 //! For every request and response, at every version that both support, each side decodes the other's encoding
 //! and re-encodes it to the same bytes. Each side must also read the other's record batches.
@@ -73,7 +73,7 @@ fn both_say_the_same() {
         }
     }
     // Versions that kafka-protocol's version table lists but its messages do not implement.
-    let lacking = [("InitProducerIdRequest", 6), ("OffsetCommitRequest", 10), ("OffsetFetchRequest", 10)];
+    let lacking = [("InitProducerIdRequest", 6)];
     assert_eq!(unknown.into_iter().collect::<Vec<_>>(), lacking);
     assert!(compared > 5_000, "only {compared} messages were compared");
 }
