@@ -12,6 +12,8 @@ use super::MAX_DEPTH;
 /// The parser starts again after each repair. This limit on all the bytes that it reads keeps a large file from taking
 /// minutes. Beyond it, the next text with too little indentation is an error.
 const MAX_REPARSED_BYTES: usize = 16 << 20;
+/// The same limit for a small file, in which a repair reads few bytes.
+const MAX_REPAIRS: usize = 500;
 
 fn indentation() -> String {
     " ".repeat(MAX_DEPTH)
@@ -26,15 +28,20 @@ pub(super) fn indent_closing_brackets(text: &str) -> String {
 }
 
 /// Indents the further lines of each quoted text at which the parser stops.
-pub(super) fn indent_quoted_texts(mut text: String) -> String {
+pub(super) fn indent_quoted_texts(text: &str) -> String {
     // If more than a comment or punctuation follows the second quotation mark, the user has forgotten one.
     static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"(?s)^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*')[ \t]*(?:$|[\r\n,\]}]|[ \t]#)"#)
             .expect("the pattern is valid")
     });
 
+    // YAML reads all three line ends alike, and the repairs know only one.
+    let mut text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut reparsed_bytes = 0;
-    while reparsed_bytes < MAX_REPARSED_BYTES {
+    for _ in 0..MAX_REPAIRS {
+        if reparsed_bytes > MAX_REPARSED_BYTES {
+            break;
+        }
         let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else { break };
         let Some(start) = byte_offset(&text, error.marker()) else { break };
         reparsed_bytes += start;
@@ -48,6 +55,7 @@ pub(super) fn indent_quoted_texts(mut text: String) -> String {
                 };
                 let indented = quoted.as_str().replace('\n', &format!("\n{}", indentation()));
                 text.replace_range(start..start + quoted.len(), &indented);
+                reparsed_bytes += indented.len();
             }
             _ => break,
         }

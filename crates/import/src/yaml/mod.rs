@@ -246,7 +246,7 @@ pub fn documents(origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
 /// Parses a file, and accepts as little [`indentation`] as Docker does.
 pub fn parse(origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
     let text = &*origin.text;
-    let parse_indented = |changed: String| {
+    let parse_indented = |changed: &str| {
         let indented = indentation::indent_quoted_texts(changed);
         parse_strict(&indented, origin).map_err(|mut error| {
             let Location { line, column, .. } = &mut error.location;
@@ -255,9 +255,9 @@ pub fn parse(origin: &Rc<Origin>) -> Result<Parsed, ImportError> {
         })
     };
 
-    parse_strict(text, origin).or_else(|_| parse_indented(text.to_owned())).or_else(|error| {
+    parse_strict(text, origin).or_else(|_| parse_indented(text)).or_else(|error| {
         // Brackets come last, because their lines may also be those of a block of text.
-        parse_indented(indentation::indent_closing_brackets(text)).map_err(|_| error)
+        parse_indented(&indentation::indent_closing_brackets(text)).map_err(|_| error)
     })
 }
 
@@ -507,6 +507,13 @@ mod tests {
         assert_eq!(read(&format!("b:\n{quoted} c: 1\n")).unwrap_err().location.line, 5);
         let location = read("b: [\"a\nb\", @x]\n").unwrap_err().location;
         assert_eq!((location.line, location.column), (2, 5));
+    }
+
+    #[test]
+    fn a_quoted_text_may_have_any_line_end() {
+        let root = read("# a\r# b\r\nc: \"x\ry\r\n\tz\"\n").unwrap().unwrap();
+        let text = root.field("c").unwrap();
+        assert_eq!((text.text(), text.line), (Some("x y z"), 3));
     }
 
     #[test]
