@@ -12,14 +12,14 @@ use super::MAX_DEPTH;
 /// The parser starts again after each repair. This limit on all the bytes that it reads keeps a large file from taking
 /// minutes. Beyond it, the next text with too little indentation is an error.
 const MAX_REPARSED_BYTES: usize = 16 << 20;
-/// The same limit for a small file, in which a repair reads few bytes.
+/// Maximum number of repairs in a file. A small file reaches this limit before `MAX_REPARSED_BYTES`.
 const MAX_REPAIRS: usize = 500;
 
 fn indentation() -> String {
     " ".repeat(MAX_DEPTH)
 }
 
-/// Indents each line that starts with a closing bracket, which often stands in the column of its key.
+/// Indents each line that starts with a closing bracket, which is often written in the column of its key.
 pub(super) fn indent_closing_brackets(text: &str) -> String {
     let closes = |line: &str| line.trim_start().starts_with([']', '}']);
     let indented =
@@ -35,7 +35,7 @@ pub(super) fn indent_quoted_texts(text: &str) -> String {
             .expect("the pattern is valid")
     });
 
-    // YAML reads all three line ends alike, and the repairs know only one.
+    // YAML treats CRLF, CR and LF alike, and the code below handles only LF.
     let mut text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut reparsed_bytes = 0;
     for _ in 0..MAX_REPAIRS {
@@ -46,7 +46,7 @@ pub(super) fn indent_quoted_texts(text: &str) -> String {
         let Some(start) = byte_offset(&text, error.marker()) else { break };
         reparsed_bytes += start;
 
-        // The parser has both errors only within a quoted text, and tells its errors apart only by their words.
+        // Both errors occur only within a quoted scalar. `ScanError` has no kind, so match on its message.
         match error.info() {
             "tab cannot be used as indentation" => text.insert_str(start, &indentation()),
             "invalid indentation in quoted scalar" => {

@@ -1,4 +1,4 @@
-//! Tabs, line breaks and other control characters that stand in a string without an escape.
+//! Accepts unescaped tabs, line breaks and other control characters in JSON strings.
 //!
 //! Scenarios may have them, but JSON and its parser forbid them. So the parser gets spaces in their place, which keeps
 //! every span, and such a string is decoded again from the source.

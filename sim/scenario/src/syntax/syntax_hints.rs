@@ -63,7 +63,7 @@ fn number_with_unit(text: &str, error_at: usize) -> Option<Range<usize>> {
     let value = &text[span.clone()];
     let starts_as_number = value.trim_start_matches(['-', '.']).starts_with(|c: char| c.is_ascii_digit());
     let has_unit = value.ends_with(|c: char| c.is_ascii_alphabetic() || c == '%');
-    // Then it is an earlier string that lacks a quotation mark.
+    // If a quotation mark precedes the value, the mistake is an earlier string that was not closed.
     let is_quoted = text[..span.start].ends_with('"');
     (starts_as_number && has_unit && !is_quoted).then_some(span)
 }
