@@ -1,6 +1,7 @@
 //! The phase after the last step: producers stop, consumers catch up, a reader reads all topics, and the checkers
 //! validate the history.
 
+mod declared;
 mod final_read;
 pub(super) mod leave_down;
 mod ledger;
