@@ -46,6 +46,8 @@ pub enum Verdict {
     Liveness,
     /// A simulated node or client failed an assertion. Exit code 6.
     Crash,
+    /// Nothing failed, but something could not be checked, such as messages that nobody could read. Exit code 7.
+    Undecided,
 }
 
 /// An anomaly that a checker found. It need not fail the run: `acks=1`, for example, allows lost writes.
@@ -128,6 +130,7 @@ impl Report {
             reports::Verdict::Violation => Verdict::Violation,
             reports::Verdict::Liveness => Verdict::Liveness,
             reports::Verdict::Crash => Verdict::Crash,
+            reports::Verdict::Undecided => Verdict::Undecided,
             reports::Verdict::Nondeterministic | reports::Verdict::Interrupted => {
                 unreachable!("a library run is neither compared with a record nor interruptible")
             }

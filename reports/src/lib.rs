@@ -33,6 +33,7 @@ pub mod terminal;
 pub mod tool_tables;
 mod unsettled;
 mod verb;
+mod verdict;
 mod verdict_line;
 mod what_if;
 pub mod withheld;
@@ -54,73 +55,11 @@ pub use program::{
 pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
+pub use verdict::Verdict;
 pub use what_if::{ComparedRow, FinalCheck, SideBySide, WhatIfReport};
 
 /// The `actor` of the timeline entries and decisive events that report a violation.
 pub const CHECKER: &str = "checker";
-
-/// The outcome of a run. A failed expectation takes precedence over a violation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
-pub enum Verdict {
-    /// All expectations held and no disallowed violation was found.
-    Pass,
-    /// An expectation did not hold.
-    Expectation,
-    /// A checker found something that `finally` does not allow.
-    Violation,
-    /// The cluster did not recover, or the run exceeded its limit.
-    Liveness,
-    /// Two runs with the same seed diverged.
-    Nondeterministic,
-    /// A node stopped on an assertion.
-    Crash,
-    /// The user stopped the run with ^C.
-    Interrupted,
-}
-
-impl Verdict {
-    /// All verdicts except `Interrupted`, in the order of their exit codes.
-    pub const ALL: [Verdict; 6] = [
-        Verdict::Pass,
-        Verdict::Expectation,
-        Verdict::Violation,
-        Verdict::Liveness,
-        Verdict::Nondeterministic,
-        Verdict::Crash,
-    ];
-
-    /// Returns the verdict's name in the JSON document.
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
-
-    /// Returns the verdict as a report prints it.
-    pub fn label(self) -> &'static str {
-        match self {
-            Verdict::Pass => "PASS",
-            Verdict::Expectation => "EXPECTATION NOT MET",
-            Verdict::Violation => "VIOLATION",
-            Verdict::Liveness => "NOT RECOVERED",
-            Verdict::Nondeterministic => "NOT DETERMINISTIC",
-            Verdict::Crash => "ASSERTION FAILED",
-            Verdict::Interrupted => "INTERRUPTED",
-        }
-    }
-
-    /// Returns the process exit code for the verdict.
-    pub fn exit_code(self) -> u8 {
-        match self {
-            Verdict::Pass => 0,
-            Verdict::Expectation => 1,
-            Verdict::Violation => 3,
-            Verdict::Liveness => 4,
-            Verdict::Nondeterministic => 5,
-            Verdict::Crash => 6,
-            Verdict::Interrupted => 130,
-        }
-    }
-}
 
 /// The complete result of a run.
 #[derive(Clone, Debug, PartialEq)]

@@ -125,6 +125,7 @@ fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
         Verdict::Crash => {
             ("A node stopped on an assertion", "This is a bug in Highwater. Report it with the seed.")
         }
+        Verdict::Undecided => ("Something was not checked", "The message says what is missing."),
         Verdict::Interrupted => ("The run was interrupted", "Run it again, and let it finish."),
     })
 }

@@ -127,6 +127,7 @@ fn names(report: &RunReport, strict: bool) -> Vec<String> {
         Verdict::Crash => names.push("assertion".to_owned()),
         Verdict::Liveness => names.push("liveness".to_owned()),
         Verdict::Expectation => names.push(format!("step: {}", report.reason.as_deref().unwrap_or(""))),
+        Verdict::Undecided => names.push(Verdict::Undecided.name().to_owned()),
         Verdict::Pass | Verdict::Violation | Verdict::Nondeterministic | Verdict::Interrupted => {}
     }
     names.sort();

@@ -9,7 +9,6 @@ use search::explore::findings::{self, Findings, Run};
 use search::explore::size::LARGE;
 use search::sweep::pool::StopReason;
 use search::sweep::show::Status;
-use search::sweep::totals::severity;
 use sim::runner::environment::apache::scope_note;
 
 use super::Explorer;
@@ -91,7 +90,7 @@ impl Totals {
     }
 
     pub fn worst(&self) -> Verdict {
-        self.verdicts.keys().copied().max_by_key(|verdict| severity(*verdict)).unwrap_or(Verdict::Pass)
+        self.verdicts.keys().copied().max_by_key(|verdict| verdict.severity()).unwrap_or(Verdict::Pass)
     }
 
     pub fn statistics(&self, planned: u64, wall: f64) -> String {

@@ -11,7 +11,6 @@ use sim::runner::Outcome;
 
 use crate::audit::measure::{Measurement, Represented};
 use crate::audit::traffic::{TRANSACTIONAL, reader, writer};
-use crate::sweep::totals::severity;
 
 /// A part of the system that a fault can harm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -164,7 +163,7 @@ impl Results {
     pub fn add(&mut self, fault: usize, seed: u64, mut measured: Measurement) {
         self.runs += 1;
         self.violation =
-            self.violation.into_iter().chain(measured.violation).max_by_key(|verdict| severity(*verdict));
+            self.violation.into_iter().chain(measured.violation).max_by_key(|verdict| verdict.severity());
 
         for (subject, impact) in measured.impacts {
             let impact = Arc::new(impact);

@@ -93,7 +93,10 @@ impl Goal {
             let exemption = violation.and_then(|v| v.reason.clone());
             let invariant = violation.and_then(ViolationReport::invariant).map(str::to_owned);
             let violation = violation.map(|v| (v.name.clone(), v.guaranteed));
-            let ended = matches!(verdict, Verdict::Expectation | Verdict::Liveness | Verdict::Violation);
+            let ended = matches!(
+                verdict,
+                Verdict::Expectation | Verdict::Liveness | Verdict::Violation | Verdict::Undecided
+            );
             let cause = (ended && violation.is_none()).then(|| Signature::from_run(run));
             Some(Goal {
                 verdict,
@@ -132,7 +135,7 @@ impl Goal {
                     goal(broken_guarantee.or(report.violations.first()), None)
                 }
             },
-            Verdict::Liveness | Verdict::Expectation => {
+            Verdict::Liveness | Verdict::Expectation | Verdict::Undecided => {
                 // A checker's finding is more specific than the point at which the run got stuck.
                 goal(broken_guarantee, None)
             }

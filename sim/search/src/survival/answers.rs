@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use crate::plans::{FaultPlan, Question};
 use crate::sweep::failures::{FailureKind, Failures};
 use crate::sweep::summary::RunSummary;
-use crate::sweep::totals::severity;
 
 /// The number of kinds of failure under [`Question::Checks`] that get a counter-example in each case.
 pub const MAX_FAILURE_KINDS: usize = 5;
@@ -159,7 +158,7 @@ impl CaseAnswers {
             answer.undecided_with = Some(answer.undecided_with.map_or(faults, |known| known.min(faults)));
         }
 
-        let rank = |plan: &TriedPlan| (Reverse(severity(plan.summary.verdict)), plan.order());
+        let rank = |plan: &TriedPlan| (Reverse(plan.summary.verdict.severity()), plan.order());
         let is_worst = self.worst.as_ref().is_none_or(|worst| rank(tried) < rank(worst));
         if tried.summary.verdict != Verdict::Pass && is_worst {
             self.worst = Some(tried.clone());

@@ -248,7 +248,7 @@ impl SweepTotals {
         self.verdicts
             .keys()
             .map(|(_, verdict)| *verdict)
-            .max_by_key(|v| severity(*v))
+            .max_by_key(|v| v.severity())
             .unwrap_or(Verdict::Pass)
     }
 
@@ -271,18 +271,6 @@ impl SweepTotals {
         missed.sort_unstable();
         missed.dedup();
         missed
-    }
-}
-
-/// Ranks the verdicts. The highest one decides a sweep's exit code.
-pub fn severity(verdict: Verdict) -> u8 {
-    match verdict {
-        Verdict::Pass | Verdict::Interrupted => 0,
-        Verdict::Expectation => 1,
-        Verdict::Liveness => 2,
-        Verdict::Violation => 3,
-        Verdict::Crash => 4,
-        Verdict::Nondeterministic => 5,
     }
 }
 
