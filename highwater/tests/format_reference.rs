@@ -261,18 +261,3 @@ fn links_within_the_page_have_a_heading() {
         assert!(anchors.contains(&link[1]), "no heading has the anchor {}", &link[1]);
     }
 }
-
-/// No table validates `event`, so the list is compared with the function that names events during a run.
-#[test]
-fn the_listed_node_events_are_those_that_a_run_keeps() {
-    let source = include_str!("../../sim/src/observer/narrator.rs");
-    let (_, function) = source.split_once("pub fn event_name(").expect("the narrator names events");
-    let arm = regex(r#"Event::(\w+)[^\n]* => \(""#);
-    let kept: BTreeSet<&str> = arm.captures_iter(function).map(|found| found.extract::<1>().1[0]).collect();
-
-    let list = format!("\n`{}`\n", Vec::from_iter(kept).join("`, `"));
-    assert!(
-        scenario::reference::markdown().contains(&list),
-        "UNTRACKED_EVENTS is out of date: expected {list}"
-    );
-}

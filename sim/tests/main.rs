@@ -11,6 +11,7 @@ mod clusters;
 mod consumer_waits;
 mod describe;
 mod draws;
+mod events;
 mod extremes;
 mod faults;
 mod film;

@@ -91,7 +91,7 @@ fn a_violation_cannot_be_forbidden_on_a_topic_that_never_exists() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_node_or_a_poison_that_the_run_never_uses_gets_a_warning() {
+fn a_node_a_poison_or_an_input_that_the_run_never_uses_gets_a_warning() {
     for (pointer, value, reason) in [
         ("/cluster/brokers/3", json!({ "start": "later" }), "broker-3 never ran"),
         (
@@ -99,6 +99,12 @@ fn a_node_or_a_poison_that_the_run_never_uses_gets_a_warning() {
             json!({ "shop-1": "1ms", "shop-999": "1ms" }),
             "shop-999 has no effect",
         ),
+        (
+            "/clients/tail/consumer",
+            json!({ "topics": ["t", "typo"], "group": "g" }),
+            "topic typo does not exist",
+        ),
+        ("/clients/tail/consumer", json!({ "partitions": ["t-0", "t-9"] }), "topic t has no partition 9"),
     ] {
         let scenario = changed(pointer, &value).unwrap();
         let warnings = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.warnings;

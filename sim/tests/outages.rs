@@ -6,12 +6,17 @@ use search::sweep::outages::OutageDistribution;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
-/// Returns a scenario with two brokers and a producer. Objects in `changes` are merged into it.
+/// Returns a scenario with two brokers and a producer. Objects in `changes` are merged into it, and `null` removes a key.
 pub fn load(changes: Value) -> Scenario {
     fn merge(into: &mut Value, changes: Value) {
         match changes {
             Value::Object(keys) if into.is_object() => {
-                keys.into_iter().for_each(|(key, value)| merge(&mut into[key], value))
+                for (key, value) in keys {
+                    match value {
+                        Value::Null => _ = into.as_object_mut().unwrap().remove(&key),
+                        value => merge(&mut into[key], value),
+                    }
+                }
             }
             value => *into = value,
         }

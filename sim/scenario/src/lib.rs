@@ -9,7 +9,7 @@
 
 // Each module imports only those of earlier groups.
 mod checker_names;
-mod event_names;
+pub mod events;
 pub mod text;
 pub mod units;
 
@@ -35,7 +35,7 @@ pub mod origin;
 
 pub use checker_names::{Checker, HISTORY_ANOMALIES};
 pub use diagnostic::Diagnostic;
-pub use event_names::event_names;
+pub use events::event_names;
 pub use file::{
     LoadError, ScenarioFile, load, load_bytes, load_for, parse, parse_for, parse_generated,
     parse_generated_on,

@@ -31,7 +31,8 @@ impl Observer {
                 let key = (partition.topic.to_string(), partition.partition);
                 let before = self.cluster.partitions.get(&key);
                 let nodes = Nodes { world, procs: &self.cluster.nodes };
-                let update = PartitionUpdate { partition, key: &key, before, after, nodes };
+                let controller = world.name(proc);
+                let update = PartitionUpdate { controller, partition, key: &key, before, after, nodes };
                 let change = ClusterChange::Committed(at, update);
                 for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
                 self.cluster.commit(key, after, *reason);
@@ -40,7 +41,7 @@ impl Observer {
             Event::ControllerActivated { epoch, .. } => {
                 self.cluster.controller_activated(*epoch, proc);
                 if let Some(node) = world.node_view(proc) {
-                    self.load_image(world, node.image());
+                    self.load_image(world, world.name(proc), node.image());
                 }
             }
             Event::GroupStateChanged { group, to: "PreparingRebalance", .. } => {
@@ -64,7 +65,7 @@ impl Observer {
         for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
     }
 
-    fn load_image(&mut self, world: &World, image: &MetadataImage) {
+    fn load_image(&mut self, world: &World, controller: &str, image: &MetadataImage) {
         self.cluster.partitions_version += 1;
         for deleted in self.checkers.controller_activated(Nodes { world, procs: &self.cluster.nodes }, image)
         {
@@ -76,6 +77,7 @@ impl Observer {
                 let partition = TopicPartition { topic: topic.name.clone(), partition: *index };
                 let key = (topic.name.to_string(), *index);
                 let change = ClusterChange::Loaded(PartitionUpdate {
+                    controller,
                     partition: &partition,
                     key: &key,
                     before: self.cluster.partitions.get(&key),

@@ -13,6 +13,8 @@ use reports::coverage;
 use world::ProcEvent;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::node_events;
+
 /// Size of the cache of recently seen event names.
 const RECENT: usize = 64;
 
@@ -45,6 +47,12 @@ impl Coverage {
         coverage::Coverage { sometimes_missed: missed.cloned().collect(), ..self.reached.clone() }
     }
 
+    /// Forgets the events of the cluster's start, which every run has and the timeline leaves out.
+    pub(super) fn forget_events(&mut self) {
+        self.reached.events.clear();
+        self.recent = [0; RECENT];
+    }
+
     #[inline(always)]
     pub(crate) fn record_kind(&mut self, name: &'static str) {
         let address = name.as_ptr() as usize;
@@ -66,7 +74,8 @@ impl Coverage {
     }
 
     pub fn on_node_event(&mut self, id: i32, event: &Event) {
-        self.record_kind(event.into());
+        node_events::for_each_name(event, |name| self.record_kind(name));
+
         let key_by_id = |label: &str, id: i32| xxh3_64(format!("{label} {id}").as_bytes());
         let key_by_name = |label: &str, name: &str| xxh3_64(format!("{label} {name}").as_bytes());
         match event {
@@ -133,15 +142,5 @@ mod tests {
         assert_eq!(report.sometimes_missed, ["LogTruncated"]);
         // The fenced sets are {1}, {1, 2}, {1} after 2 is unfenced, {}, and {1} again.
         assert!((4..=5).contains(&report.states.count()), "{:?}", report.states);
-    }
-
-    #[test]
-    fn kinds_are_the_event_names() {
-        assert!(
-            scenario::event_names().contains(&"LogTruncated")
-                && scenario::event_names().contains(&"GroupJoined")
-        );
-        let name: &'static str = (&fenced(1)).into();
-        assert_eq!(name, "BrokerFenced");
     }
 }

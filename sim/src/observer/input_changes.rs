@@ -12,7 +12,7 @@ use world::{SimEventKind, SimTime};
 
 use super::ClientRole;
 use super::node_events::NodeEvents;
-use super::subscriber::{Observed, Subscriber};
+use super::subscriber::{ClusterChange, Observed, Subscriber};
 
 /// The number of moved partitions that is kept. A reader that is further behind measures all partitions again.
 const MAX_MOVED: usize = 4_096;
@@ -183,6 +183,12 @@ impl Subscriber for InputChanges {
             _ => [Input::Output, Input::Sends, Input::Outcomes, Input::Reads]
                 .into_iter()
                 .for_each(|it| self.mark(it)),
+        }
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        if self.is_read() {
+            self.new_events.on_change(change);
         }
     }
 

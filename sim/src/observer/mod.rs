@@ -77,6 +77,7 @@ use damage::DamageEvents;
 use export::Export;
 use group_history::GroupHistory;
 use intercepts::Intercepts;
+pub(crate) use node_events::NamedEvent;
 use node_events::NodeEvents;
 use program_health::ProgramHealth;
 use programs::ProgramVerdicts;
@@ -344,6 +345,8 @@ impl Observer {
             self.checkers_of_mut(id).set_origin(origin);
         }
         self.timeline.begin(origin);
+        self.coverage.forget_events();
+        self.node_events.clear();
         if let Some(builder) = self.recorder.builder() {
             builder.set_origin(origin);
         }

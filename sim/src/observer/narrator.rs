@@ -378,63 +378,10 @@ fn position_reason(reason: client::ResetReason) -> &'static str {
     }
 }
 
-/// Returns the name by which an expectation can refer to an event, and the event's partition. Returns `None`
-/// for events that are too frequent to keep, such as appends and high watermark updates.
+/// Returns the name of a node's event, and its partition. Returns `None` for events that are too frequent to keep, such
+/// as appends and high watermark updates, or that only explain other events.
 pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition>)> {
-    Some(match event {
-        Event::Started { .. } => ("Started", None),
-        Event::RecoveryStarted { .. } => ("RecoveryStarted", None),
-        Event::LogMoveStarted { partition, .. } => ("LogMoveStarted", Some(partition)),
-        Event::LogMoved { partition, .. } => ("LogMoved", Some(partition)),
-        Event::LogRecovered { partition, .. } => ("LogRecovered", Some(partition)),
-        Event::ControlledShutdownStarted => ("ControlledShutdownStarted", None),
-        Event::ControlledShutdownCompleted { .. } => ("ControlledShutdownCompleted", None),
-        Event::ConnectionRefused { .. } => ("ConnectionRefused", None),
-        Event::LogDirOffline { .. } => ("LogDirOffline", None),
-        Event::RaftRoleChanged { .. } => ("RaftRoleChanged", None),
-        Event::ElectionWon { .. } => ("ElectionWon", None),
-        Event::VoteGranted { .. } => ("VoteGranted", None),
-        Event::LeaderResigned { .. } => ("LeaderResigned", None),
-        Event::MetadataTruncated { .. } => ("MetadataTruncated", None),
-        Event::VotersChanged { .. } => ("VotersChanged", None),
-        Event::SnapshotWritten { .. } => ("SnapshotWritten", None),
-        Event::SnapshotLoaded { .. } => ("SnapshotLoaded", None),
-        Event::ControllerActivated { .. } => ("ControllerActivated", None),
-        Event::ControllerResigned { .. } => ("ControllerResigned", None),
-        Event::BrokerRegistered { .. } => ("BrokerRegistered", None),
-        Event::BrokerFenced { .. } => ("BrokerFenced", None),
-        Event::BrokerUnfenced { .. } => ("BrokerUnfenced", None),
-        Event::BrokerInControlledShutdown { .. } => ("BrokerInControlledShutdown", None),
-        Event::TopicCreated { .. } => ("TopicCreated", None),
-        Event::TopicDeleted { .. } => ("TopicDeleted", None),
-        Event::PartitionChanged { partition, .. } => ("PartitionChanged", Some(partition)),
-        Event::ConfigChanged { .. } => ("ConfigChanged", None),
-        Event::BecameLeader { partition, .. } => ("BecameLeader", Some(partition)),
-        Event::BecameFollower { partition, .. } => ("BecameFollower", Some(partition)),
-        Event::IsrShrunk { partition, .. } => ("IsrShrunk", Some(partition)),
-        Event::IsrExpanded { partition, .. } => ("IsrExpanded", Some(partition)),
-        Event::LogTruncated { partition, .. } => ("LogTruncated", Some(partition)),
-        Event::LogStartOffsetAdvanced { partition, .. } => ("LogStartOffsetAdvanced", Some(partition)),
-        Event::SegmentRolled { partition, .. } => ("SegmentRolled", Some(partition)),
-        Event::FetchFailed { partition, .. } => ("FetchFailed", Some(partition)),
-        Event::ProduceRefused { partition, .. } => ("ProduceRefused", Some(partition)),
-        Event::ClientThrottled { .. } => ("ClientThrottled", None),
-        Event::AuthorizationDenied(_) => ("AuthorizationDenied", None),
-        Event::Warning { .. } => ("Warning", None),
-        Event::CoordinatorLoaded { partition, .. } => ("CoordinatorLoaded", Some(partition)),
-        Event::CoordinatorUnloaded { partition } => ("CoordinatorUnloaded", Some(partition)),
-        Event::GroupStateChanged { .. } => ("GroupStateChanged", None),
-        Event::GroupMemberJoined { .. } => ("GroupMemberJoined", None),
-        Event::GroupMemberLeft { .. } => ("GroupMemberLeft", None),
-        Event::GroupAssigned { .. } => ("GroupAssigned", None),
-        Event::OffsetsRemoved { .. } => ("OffsetsRemoved", None),
-        Event::GroupDeleted { .. } => ("GroupDeleted", None),
-        Event::TransactionStateChanged { .. } => ("TransactionStateChanged", None),
-        Event::TransactionMarkerAppended { partition, .. } => ("TransactionMarkerAppended", Some(partition)),
-        Event::SegmentsDeleted { partition, .. } => ("SegmentsDeleted", Some(partition)),
-        Event::ProducerExpired { partition, .. } => ("ProducerExpired", Some(partition)),
-        Event::LogCleaningBegan { partition, .. } => ("LogCleaningBegan", Some(partition)),
-        Event::LogCleaned { partition, .. } => ("LogCleaned", Some(partition)),
+    let partition = match event {
         Event::MetadataAppended { .. }
         | Event::OffsetsCommitted { .. }
         | Event::MetadataCommitted { .. }
@@ -443,5 +390,10 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition
         | Event::LogFlushed { .. }
         | Event::TimerExpired { .. }
         | Event::HighWatermarkAdvanced { .. } => return None,
-    })
+        Event::PartitionChanged { partition, .. }
+        | Event::CoordinatorLoaded { partition, .. }
+        | Event::CoordinatorUnloaded { partition } => Some(partition),
+        _ => event.replica(),
+    };
+    Some((event.into(), partition))
 }

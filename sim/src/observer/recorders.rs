@@ -6,8 +6,9 @@ use history::film::{ProcessEvent, Recorder};
 use wire::sorted::SortedMap;
 use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
+use super::node_events::names_of_change;
 use super::recording::Recording;
-use super::subscriber::{Observed, Subscriber};
+use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Console, Role};
 use crate::observer::coverage::Coverage;
 use crate::observer::export::Export;
@@ -99,7 +100,24 @@ impl Subscriber for Coverage {
             (SimEventKind::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
                 self.on_process_event(&event.process.name, proc_event);
             }
+            // Only these events count of commands, mirrors and Highwater's reader, whose polls would pass for a client's.
+            (
+                SimEventKind::Client(
+                    own @ (ClientEvent::RecordsPrinted { .. }
+                    | ClientEvent::Mirror(_)
+                    | ClientEvent::EndOffset { .. }
+                    | ClientEvent::RecordRead { .. }
+                    | ClientEvent::EndReached { .. }),
+                ),
+                _,
+            ) => self.record_kind(own.into()),
             _ => {}
+        }
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        if let Some((update, before)) = change.unreported() {
+            names_of_change(before, update.after).for_each(|name| self.record_kind(name));
         }
     }
 

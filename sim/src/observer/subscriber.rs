@@ -65,7 +65,18 @@ pub(super) enum ClusterChange<'a> {
     TopicDeleted(&'a str),
 }
 
+impl<'a> ClusterChange<'a> {
+    /// Returns a change of a partition that no controller has reported, with the state before it.
+    pub(super) fn unreported(&self) -> Option<(&PartitionUpdate<'a>, &'a PartitionState)> {
+        let ClusterChange::Loaded(update) = self else { return None };
+        let before = update.before.filter(|before| before.partition_epoch < update.after.partition_epoch)?;
+        Some((update, before))
+    }
+}
+
 pub(super) struct PartitionUpdate<'a> {
+    /// The name of the node that has committed or loaded the state.
+    pub controller: &'a str,
     pub partition: &'a TopicPartition,
     pub key: &'a PartitionKey,
     pub before: Option<&'a PartitionState>,

@@ -45,7 +45,7 @@ impl ScenarioRunner {
         scope
     }
 
-    /// Warns of the nodes and the poisoned messages that a complete run has never used.
+    /// Warns of the nodes, the poisoned messages and the inputs of consumers that a complete run has never used.
     pub(super) fn warn_of_unused_parts(&mut self) {
         if self.scenario.is_generated || self.has_left_story() {
             return;
@@ -64,6 +64,7 @@ impl ScenarioRunner {
                 ));
             }
         }
+        self.for_each_cluster(|runner| runner.step_warnings.extend(runner.consumers_with_missing_inputs()));
     }
 
     fn idle_client(&self, client: &Client, report: &RunReport) -> Option<IdleClient> {

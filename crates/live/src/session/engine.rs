@@ -188,7 +188,7 @@ impl Journal {
                     let partition = partition.map(ToString::to_string);
                     Some(Event { partition, ..Event::new(at, node, EventKind::Node, Some(name), text) })
                 });
-                observer.node_events.insert(node, name, partition);
+                observer.node_events.record(node, &event);
             }
             (SimEventKind::Proc(event), _, Some(node)) => {
                 self.events.publish(|| process_event(at, node, &event))

@@ -4,7 +4,7 @@ use wire::ErrorCode;
 use world::intercept::{self, Api};
 
 use crate::checker_names::violation_names;
-use crate::event_names::{event_names, node_event_names};
+use crate::events::{event_names, node_event_names};
 use crate::mutants::Mutant;
 use crate::syntax::value_set::{Listing, ValueSet};
 

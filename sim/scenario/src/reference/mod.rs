@@ -3,6 +3,7 @@
 //! The tables come from the schema. `prose.md` has the introduction and the examples, each under the title of its
 //! section. The tests in `highwater/tests/format_reference.rs` run the examples, and check the defaults and the links.
 
+mod events;
 mod takes;
 
 use std::collections::BTreeMap;
@@ -169,7 +170,11 @@ impl ReferencePage {
             {
                 listed.push(title);
                 self.section(3, title, "");
-                self.blocks.push(format!("`{}`", (set.names)().join("`, `")));
+                self.blocks.push(match title {
+                    "Events" => events::of_sometimes(),
+                    "Node events" => events::of_conditions(),
+                    _ => format!("`{}`", (set.names)().join("`, `")),
+                });
             }
         }
     }

@@ -7,7 +7,7 @@ use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite, UNRE
 use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
 use reports::{INVARIANT, InvariantKind, Verdict, invariant_title};
-use scenario::event_names;
+use scenario::events::{EventKind, event_names};
 use sim::runner::environment::apache;
 
 use super::failures::FailureKind;
@@ -296,12 +296,10 @@ fn coverage(page: &mut String, totals: &SweepTotals) {
     }
 }
 
-/// Joins the names of events that did not occur. Like Kafka's `IsrShrinksPerSec`, `IsrShrunk` does not count every shrink.
+/// Joins the names of events, each with the note that tells it from another event.
 fn event_list(names: &[impl AsRef<str>]) -> String {
-    let names = names.iter().map(|name| match name.as_ref() {
-        "IsrShrunk" => "IsrShrunk (by a leader; a shrink by the controller is PartitionChanged)",
-        name => name,
-    });
+    let names = names.iter().map(AsRef::as_ref);
+    let names = names.map(|name| EventKind::named(name).map_or(name.to_owned(), ToString::to_string));
     names.collect::<Vec<_>>().join(", ")
 }
 

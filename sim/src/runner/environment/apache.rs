@@ -11,41 +11,6 @@ use world::{ProcState, SimTime, World};
 pub use super::apache_settings::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE};
 use super::capabilities::{self, Capabilities, Capability, Unsupported};
 
-/// The events that an observer derives from frames and files, by their names in expectations.
-pub const OBSERVABLE_EVENTS: [&str; 31] = [
-    "BecameFollower",
-    "BecameLeader",
-    "BrokerFenced",
-    "BrokerInControlledShutdown",
-    "BrokerRegistered",
-    "BrokerUnfenced",
-    "ConfigChanged",
-    "ControlledShutdownStarted",
-    "ControllerActivated",
-    "CoordinatorLoaded",
-    "ElectionWon",
-    "GroupAssigned",
-    "GroupDeleted",
-    "GroupMemberJoined",
-    "GroupMemberLeft",
-    "GroupStateChanged",
-    "LogRecovered",
-    "LogStartOffsetAdvanced",
-    "LogTruncated",
-    "MetadataTruncated",
-    "OffsetsRemoved",
-    "PartitionChanged",
-    "ProduceRefused",
-    "SegmentRolled",
-    "Started",
-    "TopicCreated",
-    "TopicDeleted",
-    "TransactionMarkerAppended",
-    "TransactionStateChanged",
-    "VoteGranted",
-    "VotersChanged",
-];
-
 /// The width of the time with which each line of a node's log begins, with the space after it.
 pub const LOG_PREFIX_CHARS: usize = 12;
 

@@ -4,13 +4,13 @@ use std::ops::Range;
 
 use scenario::condition::{Insight, Test};
 use scenario::diagnostic::Diagnostic;
+use scenario::events::ReportingNodes;
 use scenario::{
     BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Condition, ExpectedViolation,
     ExpectedViolations, LAB, LinkSettings, RollUntil, Scenario, Step, Target, Verb,
 };
 use world::intercept::{Action, Victim};
 
-use super::apache::OBSERVABLE_EVENTS;
 use crate::runner::steps::network_faults::REST;
 
 /// A feature that not every environment has. All of them can run clients and commands, start, kill, stop and pause
@@ -385,7 +385,7 @@ impl Check<'_> {
                 }
                 self.checker(name, origin)
             }
-            Test::Event(kind, _) if !OBSERVABLE_EVENTS.contains(&kind.name) => {
+            Test::Event(kind, _) if kind.nodes == ReportingNodes::Highwater => {
                 self.require(Capability::InnerNodeEvents, origin, "event")
             }
             _ => Ok(()),

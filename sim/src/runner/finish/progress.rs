@@ -49,15 +49,34 @@ impl ScenarioRunner {
                     Some(format!("no transaction was committed{}", self.write_failure(to, None, stats)))
                 }
                 (None, ClientKind::Transactional { from, .. }) if stats.started => {
-                    self.missing_input([(from, None)])
+                    self.never_existed(from, None)
                 }
-                (None, ClientKind::Consumer { topics, partitions, .. }) if stats.started => {
-                    let assigned = partitions.iter().map(|(topic, partition)| (topic, Some(*partition)));
-                    self.missing_input(topics.iter().map(|topic| (topic, None)).chain(assigned))
+                (None, ClientKind::Consumer { .. }) if stats.started => {
+                    let missing: Option<Vec<String>> = self.missing_inputs(client).into_iter().collect();
+                    missing.and_then(|all| all.into_iter().next())
                 }
                 _ => None,
             };
             messages.extend(reason.map(|reason| message(client, field, &reason)));
+        }
+        messages
+    }
+
+    /// Describes the inputs that have never existed, of consumers that have others to read. Their progress hides a
+    /// misspelled name.
+    pub(crate) fn consumers_with_missing_inputs(&self) -> Vec<String> {
+        let mut messages = Vec::new();
+        for client in self.scenario.clients.iter().filter(|it| self.cluster_of_client(it) == self.selected())
+        {
+            let inputs = self.missing_inputs(client);
+            if inputs.iter().any(Option::is_none) {
+                messages.extend(inputs.into_iter().flatten().map(|problem| {
+                    format!(
+                        "an input of {} has no effect: {problem}. Correct its name, or create it",
+                        client.name
+                    )
+                }));
+            }
         }
         messages
     }
@@ -109,15 +128,20 @@ impl ScenarioRunner {
         }
     }
 
-    /// Describes the first input of a client if none of its inputs has ever existed.
-    fn missing_input<'a>(
-        &self,
-        inputs: impl IntoIterator<Item = (&'a String, Option<i32>)>,
-    ) -> Option<String> {
-        let never_existed = |(topic, partition): (&String, _)| {
-            self.missing_partition(topic, partition).filter(|_| !self.observer.checkers.was_deleted(topic))
+    /// Describes the problem if a topic, or the given partition of it, has never existed.
+    fn never_existed(&self, topic: &str, partition: Option<i32>) -> Option<String> {
+        self.missing_partition(topic, partition).filter(|_| !self.observer.checkers.was_deleted(topic))
+    }
+
+    /// Returns an entry for each topic and partition that a consumer names: its problem, if it has never existed.
+    fn missing_inputs(&self, client: &Client) -> Vec<Option<String>> {
+        let ClientKind::Consumer { topics, partitions, .. } = client.kind.declared() else {
+            return Vec::new();
         };
-        inputs.into_iter().map(never_existed).collect::<Option<Vec<String>>>()?.into_iter().next()
+        let subscribed = topics.iter().map(|topic| self.never_existed(topic, None));
+        subscribed
+            .chain(partitions.iter().map(|(topic, index)| self.never_existed(topic, Some(*index))))
+            .collect()
     }
 }
 

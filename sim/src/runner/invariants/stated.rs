@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 
 use history::outage::Awaited;
 use reports::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side};
-use scenario::condition::{EventSource, FigureUnit, Input, Test};
+use scenario::condition::{FigureUnit, Input, Test};
+use scenario::events::EventSource;
 use scenario::{ClusterId, Condition, Invariant, Subject};
 use wire::TopicPartition;
 use world::SimTime;

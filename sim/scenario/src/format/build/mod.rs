@@ -115,18 +115,16 @@ fn differences(root: &Tree) -> Result<Vec<Caveat>, Diagnostic> {
     Ok(all)
 }
 
-/// Parses `sometimes`, a list of domain event names.
+/// Parses `sometimes`, a list of event names.
 fn sometimes(tree: &Tree) -> Result<Vec<String>, Diagnostic> {
     let known = crate::event_names();
     for name in tree.one_or_many() {
         let text = read::text(name)?;
         if !known.contains(&text) {
-            let diagnostic = name.error(format!("there is no domain event \"{text}\""));
+            let diagnostic = name.error(format!("there is no event \"{text}\""));
             let help = match nearest(text, known.iter().copied()) {
                 Some(near) => format!("did you mean \"{near}\"?"),
-                None => {
-                    "a sweep lists the domain events that it saw and those that it did not see".to_owned()
-                }
+                None => "docs/format.md lists them under \"Events\"".to_owned(),
             };
             return Err(diagnostic.help(help));
         }

@@ -3,7 +3,6 @@
 //! [`MEASURABLES`] lists what can be measured. The schema, the reference and the parser follow from that table. The
 //! parser pairs each field with a value of the field's own type, in a [`Test`], so the evaluator meets no mismatch.
 
-mod events;
 mod mirror;
 mod model;
 mod parse;
@@ -13,7 +12,6 @@ mod table;
 mod text;
 mod values;
 
-pub use events::{EventSource, NodeEventKind};
 pub use mirror::MirrorSubject;
 pub use model::*;
 pub(crate) use parse::{Usage, condition};

@@ -3,7 +3,8 @@
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
 
-use super::{Input, Measurable, MirrorSubject, NodeEventKind};
+use super::{Input, Measurable, MirrorSubject};
+use crate::events::EventKind;
 use crate::{Duration, Target};
 
 /// A subject, and checks of its fields that must all hold at the same moment.
@@ -118,7 +119,7 @@ pub enum Test {
     Reacts(Reaction),
     /// The sorted partitions of some members of a group.
     Assigned(SortedMap<String, Vec<String>>),
-    Event(NodeEventKind, Option<EventFilter>),
+    Event(&'static EventKind, Option<EventFilter>),
     /// The checker with this name has a finding.
     Violation(String),
     Not(Box<Test>),

@@ -112,8 +112,8 @@ fn describe(test: &Test) -> String {
         Test::SameLog => "same log".to_owned(),
         Test::Printed(text) | Test::Violation(text) => text.clone(),
         Test::Assigned(lists) => format!("{lists:?}"),
-        Test::Event(kind, None) => kind.name.to_owned(),
-        Test::Event(kind, Some(filter)) => format!("{}, {filter}", kind.name),
+        Test::Event(kind, None) => kind.to_string(),
+        Test::Event(kind, Some(filter)) => format!("{kind}, {filter}"),
         Test::Not(inner) if matches!(**inner, Test::All(_) | Test::Any(_)) => {
             format!("not ({})", describe(inner))
         }

@@ -6,12 +6,12 @@ use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
 
 use super::{
-    Bounds, EventFilter, FieldType, Figure, FigureUnit, LeaderOf, ListRule, Named, NodeEventKind, NodeList,
-    Quantile, Reaction, Test, Usage,
+    Bounds, EventFilter, FieldType, Figure, FigureUnit, LeaderOf, ListRule, Named, NodeList, Quantile,
+    Reaction, Test, Usage,
 };
 use crate::checker_names::{Checker, Concern, violation_names};
 use crate::diagnostic::Diagnostic;
-use crate::event_names::{event_names, node_event_names};
+use crate::events::{EventKind, node_event_names};
 use crate::format::names::{Names, target};
 use crate::format::values::parse_partition;
 use crate::syntax::nearest::suggestion;
@@ -147,10 +147,10 @@ impl ValueReader<'_, '_> {
 
     fn event(&self, tree: &Tree) -> Result<Test, Diagnostic> {
         let name = word(tree)?;
-        let Some(kind) = NodeEventKind::all().find(|kind| kind.name == name) else {
+        let Some(kind) = EventKind::named(name).filter(|kind| kind.is_for_conditions) else {
             let diagnostic =
                 tree.error(format!("\"{name}\" is not an event of a node that a condition can see"));
-            if event_names().contains(&name) {
+            if EventKind::named(name).is_some() {
                 return Err(diagnostic.help(
                     "it is a client's event, or too frequent to keep: check a count instead, or list it in the \
                      scenario's key \"sometimes\"",
@@ -162,7 +162,7 @@ impl ValueReader<'_, '_> {
 
         if self.filter.is_some() && !kind.has_partition {
             let diagnostic =
-                tree.error(format!("{name} is not about a partition, so no such event can match"));
+                tree.error(format!("{kind} is not about a partition, so no such event can match"));
             return Err(diagnostic.help("remove \"partition\" or \"topic\""));
         }
         Ok(Test::Event(kind, self.filter.cloned()))

@@ -155,7 +155,7 @@ impl<'a> Evaluator<'a> {
             Test::Printed(text) => self.has_printed(text),
             Test::Reacts(reaction) => self.has_reacted(*reaction),
             Test::Assigned(lists) => self.is_assigned(lists),
-            Test::Event(kind, filter) => self.has_event(*kind, filter.as_ref(), member),
+            Test::Event(kind, filter) => self.has_event(kind, filter.as_ref(), member),
             Test::Violation(name) => Some(self.has_violation(name)),
         };
         match holds {

@@ -1,10 +1,12 @@
 //! Measures nodes, their events and their quorum.
 
-use scenario::condition::{EventFilter, EventSource, NodeEventKind};
+use scenario::condition::EventFilter;
+use scenario::events::{EventKind, EventSource, ReportingNodes};
 use scenario::{NodeDef, Target};
 use wire::sorted::SortedSet;
 
 use super::{Evaluator, Member, join};
+use crate::observer::NamedEvent;
 
 impl Evaluator<'_> {
     pub(super) fn selected_nodes(&self, target: &Target) -> Result<Vec<Member>, String> {
@@ -42,12 +44,12 @@ impl Evaluator<'_> {
 
     pub(super) fn has_event(
         &mut self,
-        kind: NodeEventKind,
+        kind: &EventKind,
         filter: Option<&EventFilter>,
         member: &Member,
     ) -> Option<bool> {
         let runner = self.runner;
-        if kind.name == NodeEventKind::ONLY_OF_KAFKA && runner.scenario.observed_nodes.is_none() {
+        if kind.nodes == ReportingNodes::Kafka && runner.scenario.observed_nodes.is_none() {
             return self.missing(|| format!("only Apache Kafka's nodes report {}", kind.name));
         }
 
@@ -64,39 +66,47 @@ impl Evaluator<'_> {
             false => &runner.observer.node_events,
         };
         let cluster = self.condition.cluster.as_ref();
-        let is_selected = |node: &str| {
-            only.is_none_or(|only| only == node)
-                && cluster.is_none_or(|name| {
-                    runner.scenario.cluster_of_node(node).is_some_and(|it| it.name == *name)
-                })
+        let is_selected = |(node, event): &(&str, &NamedEvent)| {
+            let cluster_of_node = || runner.scenario.cluster_of_node(node);
+            let has_led = |name: &str| {
+                let Some((leaders, cluster)) = event.leaders.zip(cluster_of_node()) else { return false };
+                cluster.nodes.iter().any(|it| it.name == name && leaders.contains(&it.id))
+            };
+            only.is_none_or(|only| only == *node || has_led(only))
+                && cluster.is_none_or(|name| cluster_of_node().is_some_and(|it| it.name == *name))
         };
-        let found = events.find(is_selected, kind.name, filter);
+        let is_wanted = |(_, event): &(&str, &NamedEvent)| {
+            event.name == kind.name && filter.is_none_or(|filter| event.passes(filter))
+        };
+        let found = events.iter().filter(is_wanted).find(is_selected);
+        let found = found.map(|(node, event)| (only.unwrap_or(node), &event.partition));
 
         self.note(|| match (found, only) {
-            (Some((node, Some((index, topic)))), _) => format!("{node}: {} of {topic}-{index}", kind.name),
-            (Some((node, None)), _) => format!("{node}: {}", kind.name),
-            (None, None) => format!("no {}", kind.name),
-            (None, Some(node)) => match SortedSet::from_iter(events.names_of(node)) {
-                names if names.is_empty() => format!("{node}: no event"),
-                names => format!("{node}: {}", join(names.into_iter())),
-            },
+            (Some((node, Some((index, topic)))), _) => format!("{node}: {kind} of {topic}-{index}"),
+            (Some((node, None)), _) => format!("{node}: {kind}"),
+            (None, None) => format!("no {kind}"),
+            (None, Some(node)) => {
+                match SortedSet::from_iter(events.iter().filter(is_selected).map(|(_, event)| event.name)) {
+                    names if names.is_empty() => format!("{node}: no event"),
+                    names => format!("{node}: {}", join(names.into_iter())),
+                }
+            }
         });
         Some(found.is_some())
     }
 
     /// That a broker never reports an event of controllers says nothing about that event.
-    fn check_can_report(&mut self, name: &str, kind: NodeEventKind) -> Option<()> {
+    fn check_can_report(&mut self, name: &str, kind: &EventKind) -> Option<()> {
         let (has_role, role): (fn(&NodeDef) -> bool, _) = match kind.source {
-            EventSource::AnyNode => (|_| true, "node"),
+            EventSource::AnyNode | EventSource::ControllerAndLeader => (|_| true, "node"),
             EventSource::Broker | EventSource::GroupCoordinator => (|node| node.broker, "broker"),
             EventSource::Controller => (|node| node.controller, "controller"),
+            EventSource::Client => unreachable!("the parser refuses the event of a client"),
         };
         if self.runner.scenario.all_nodes().any(|node| node.name == name && has_role(node)) {
             return Some(());
         }
-        self.missing(|| {
-            format!("only a {role} reports {}, and {name} is none: leave out \"node\"", kind.name)
-        })
+        self.missing(|| format!("only a {role} reports {kind}, and {name} is none: leave out \"node\""))
     }
 
     pub(super) fn has_existed(&self, filter: &EventFilter) -> bool {
