@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use checkers::handling::DependencyFault;
+use checkers::ledger::ProgramWrites;
 use checkers::program::{ProgramFinding, ProgramVerdict, Programs};
 use checkers::suite::{Checkers, FinalEvidence};
 use client::ClientEvent;
@@ -191,9 +192,15 @@ impl Observer {
         self.programs.crashes(client, &|at| self.seconds(at))
     }
 
-    /// Judges the programs after the final read.
+    /// Returns what the final read shows about the records of programs.
+    pub(crate) fn program_writes(&self, scenario: &Scenario) -> Option<ProgramWrites> {
+        Some(self.verdicts.as_ref()?.programs.writes(&self.evidence(scenario)))
+    }
+
+    /// Judges the programs, once the ledger is closed.
     pub(crate) fn judge_programs(&self, scenario: &Scenario) -> Option<ProgramVerdict> {
-        let mut verdict = self.verdicts.as_ref()?.programs.judge(&self.evidence(scenario));
+        let mut verdict =
+            self.checkers.judge_programs(&self.verdicts.as_ref()?.programs, &self.evidence(scenario));
         for (client, _) in scenario.programs().filter(|(_, program)| program.fails_on_crash) {
             for (crash, headline) in self.crashes(&client.name) {
                 verdict.findings.push(ProgramFinding::crash(

@@ -7,6 +7,7 @@
 //!
 //! This module keeps the books. `suite/ledger` decides on the states.
 
+mod contents;
 mod entries;
 mod offsets;
 mod readers;
@@ -25,6 +26,8 @@ use world::{ProcId, SimTime};
 use crate::Detail;
 use crate::evidence::Exemption;
 use crate::history::{Message, PartitionIndex};
+pub(crate) use contents::Absence;
+pub use contents::ProgramWrites;
 pub(crate) use entries::{Entries, Entry};
 pub use offsets::Offsets;
 use readers::Readers;
@@ -47,7 +50,7 @@ pub enum WriterKind {
     Producer(u32),
     /// By their offsets among the committed records.
     Transactional,
-    /// By their content, in the verdict on programs.
+    /// By their content: see [`ProgramWrites`].
     Program,
     /// A command or a mirror: by their offsets.
     Tool,
@@ -128,8 +131,6 @@ pub(crate) struct Book {
     pub stranded: Vec<Loss>,
     /// On real nodes: the records of commands whose offsets were acknowledged again.
     pub overwritten: Vec<Entry>,
-    /// The losses of programs, which the verdict on programs explains.
-    pub of_programs: Vec<Loss>,
     pub readers: Readers,
     pub topic: PresentTopic,
 }
@@ -250,7 +251,7 @@ pub struct Ledger {
     pub(crate) withdrawn: Vec<(PartitionIndex, Loss)>,
     lost_messages: Vec<Message>,
     /// The lost records that have no name: those of commands, mirrors, programs and transactions.
-    pub(crate) lost_records: Vec<(PartitionIndex, Entry)>,
+    pub(crate) lost_records: Vec<(PartitionIndex, Loss)>,
     /// The changes that the observer has yet to pass on to the mirrors; `None` in a scenario that cannot have any.
     pub changes_for_mirrors: Option<Vec<(PartitionIndex, LogChange)>>,
     /// True once the open messages have been compared with the logs.
@@ -296,12 +297,16 @@ impl Ledger {
         self.book_mut(at).close(loss.entry.writer, loss.entry.len(), State::Lost);
         self.lost_messages.extend(loss.messages.iter().map(|(_, message)| message));
         if loss.messages.is_empty() {
-            self.lost_records.push((at, loss.entry.clone()));
+            self.lost_records.push((at, loss.clone()));
         }
-        match self.kind(loss.entry.writer) {
-            WriterKind::Program => self.book_mut(at).of_programs.push(loss),
-            _ => self.unreported.push((at, loss)),
+        if !self.awaits_advice(&loss) {
+            self.unreported.push((at, loss));
         }
+    }
+
+    /// Returns true for a program's loss. It becomes a finding after the final read, on which the advice depends.
+    pub(crate) fn awaits_advice(&self, loss: &Loss) -> bool {
+        self.kind(loss.entry.writer) == WriterKind::Program
     }
 
     /// Takes back an allowed loss. The caller opens its records again.
@@ -312,16 +317,15 @@ impl Ledger {
         let messages: BTreeSet<&Message> = loss.messages.iter().map(|(_, message)| message).collect();
         self.lost_messages.retain(|message| !messages.contains(message));
         if loss.messages.is_empty() {
-            remove_last(&mut self.lost_records, |(partition, entry)| {
-                *partition == at && *entry == loss.entry
+            remove_last(&mut self.lost_records, |(partition, other)| {
+                *partition == at && other.entry == loss.entry
             });
         }
 
-        let is_same = |other: &Loss| other.entry == loss.entry && other.epoch == loss.epoch;
-        if self.kind(loss.entry.writer) == WriterKind::Program {
-            remove_last(&mut self.book_mut(at).of_programs, is_same);
-        } else if !remove_last(&mut self.unreported, |(partition, other)| *partition == at && is_same(other))
-        {
+        let is_same = |(partition, other): &(PartitionIndex, Loss)| {
+            *partition == at && other.entry == loss.entry && other.epoch == loss.epoch
+        };
+        if !self.awaits_advice(loss) && !remove_last(&mut self.unreported, is_same) {
             self.withdrawn.push((at, loss.clone()));
         }
     }

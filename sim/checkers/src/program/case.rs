@@ -121,7 +121,7 @@ impl ProgramFinding {
     }
 
     /// Adds this finding to a list, or to the count of its like.
-    pub(super) fn add_to(self, findings: &mut Vec<ProgramFinding>) {
+    pub(crate) fn add_to(self, findings: &mut Vec<ProgramFinding>) {
         match findings.iter_mut().find(|other| other.is_like(&self)) {
             Some(known) => known.count += self.count,
             None => findings.push(self),

@@ -4,8 +4,9 @@
 //!    committed, sent and printed. `names` and `mentions` find the inputs that a result belongs to.
 //! 2. After the faults, `catch_up` decides how long each program runs on, by its `progress` and the `needs` of its inputs.
 //! 3. The final reader reads the topics, and `log` ties its records to the requests that wrote them.
-//! 4. `writes`, `reads` and `commits` check the client history, `delivery` checks the guarantee, and `warnings` names
-//!    risky habits. `operations` lists the history for other tools.
+//! 4. `losses` tells the ledger which records the logs lack. `resends` and `reads` find the other [`Sighting`]s, and
+//!    `commits` the commits that are gone. `suite` judges all these, as it does for simulated clients.
+//! 5. `delivery` checks the guarantee, and `warnings` names risky habits. `operations` lists the history for other tools.
 //!
 //! [`outside`] gives the same verdict on the outside clients of a real cluster, whose inputs `ids` identifies.
 //!
@@ -27,6 +28,7 @@ mod ids;
 mod journal;
 mod last_values;
 mod log;
+mod losses;
 mod mentions;
 mod names;
 mod needs;
@@ -40,11 +42,11 @@ mod response_ids;
 mod routes;
 mod sequences;
 mod share_frames;
+mod sighting;
 mod stored;
 #[cfg(test)]
 mod tests;
 mod warnings;
-mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -63,6 +65,7 @@ use world::{SimEventKind, SimTime};
 use crate::evidence::Exemption;
 use crate::handling::DependencyFault;
 use crate::history::FinalRead;
+use crate::ledger::ProgramWrites;
 pub use crate::mistake::Mistake;
 use case::Case;
 pub use case::ProgramFinding;
@@ -71,13 +74,15 @@ pub use journal::{Effects, GroupRead, Write, traffic};
 use journal::{Journal, Shared};
 pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
+pub(crate) use losses::LostRecords;
 use names::MessageNames;
 pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
 use progress::Progress;
 pub use reactions::ReactionWatch;
+use resends::Misplaced;
 pub use routes::RECOVERED_INPUTS;
-use writes::Anomaly;
-pub use writes::{ProgramWrites, WriteFates};
+pub use sighting::AckedRecord;
+pub(crate) use sighting::Sighting;
 
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
 pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
@@ -102,16 +107,19 @@ pub trait ClusterEvidence {
     /// Returns why the cluster may have lost the committed record that was at an offset at the time `since`.
     fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption>;
 
+    /// Returns why a record that a program has sent at the time `sent` may no longer be at its offset.
+    fn lost_write(
+        &self,
+        partition: &TopicPartition,
+        record: AckedRecord<'_>,
+        sent: SimTime,
+    ) -> Option<Exemption>;
+
     /// Returns why the cluster may have lost, within `span`, the offsets that a group had committed at its start.
     fn offsets_loss(&self, group: &str, span: Range<SimTime>) -> Option<Exemption>;
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice.
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption>;
-
-    /// Returns why the transaction of the record at an offset may have had two outcomes.
-    fn changed_outcome(&self, _partition: &TopicPartition, _offset: i64) -> Option<Exemption> {
-        None
-    }
 
     /// Returns whether the frames have every commit of a group, and a loss of its offsets would have evidence.
     fn sees_all_commits(&self, _group: &str) -> bool {
@@ -167,7 +175,6 @@ pub struct ProgramVerdict {
     pub reports: BTreeMap<String, ProgramReport>,
     /// For each process: the records that a retry has written twice.
     pub duplicated: BTreeMap<Arc<str>, u64>,
-    pub writes: ProgramWrites,
 }
 
 impl Programs {
@@ -388,8 +395,13 @@ impl Programs {
         Some(if may_be_hidden { soon } else { now }..ends.fold(soon, SimTime::max))
     }
 
+    /// Ties the records that programs have sent to those of the final read.
+    pub(crate) fn placement(&self, cluster: &dyn ClusterEvidence) -> Placement {
+        Placement::new(&self.journals, &self.log, cluster)
+    }
+
     /// Returns the evidence about each program that has run.
-    fn cases<'a>(
+    pub(crate) fn cases<'a>(
         &'a self,
         placement: &'a Placement,
         cluster: &'a dyn ClusterEvidence,
@@ -410,8 +422,7 @@ impl Programs {
 
     /// Lists the sends and the fetches of all programs, after the final read.
     pub fn operations(&self, cluster: &dyn ClusterEvidence) -> Operations {
-        let placement = Placement::new(&self.journals, &self.log, cluster);
-        Operations::of(&self.cases(&placement, cluster).collect::<Vec<_>>())
+        Operations::of(&self.cases(&self.placement(cluster), cluster).collect::<Vec<_>>())
     }
 
     /// Returns the times at which a program, or one of its instances, was started.
@@ -429,21 +440,44 @@ impl Programs {
         ProgramReport { starts: journal.runs.len() as u64, libraries, ..ProgramReport::default() }
     }
 
-    /// Judges all programs, after the final read.
-    pub fn judge(&self, cluster: &dyn ClusterEvidence) -> ProgramVerdict {
-        let placement = Placement::new(&self.journals, &self.log, cluster);
-        let cases: Vec<Case<'_>> = self.cases(&placement, cluster).collect();
-        let (mut verdict, mut history) = (ProgramVerdict::default(), Vec::new());
-        for case in &cases {
-            let Case { index, journal, .. } = *case;
-            let anomalies = case.write_anomalies(false);
-            case.add_fates(&anomalies, &mut verdict.writes);
-            for anomaly in anomalies {
-                case.history_finding(anomaly).add_to(&mut history);
-                let process = &journal.runs[case.attempt(anomaly.send()).act.run].process;
-                let duplicated = verdict.duplicated.entry(process.clone()).or_default();
-                *duplicated += u64::from(matches!(anomaly, Anomaly::Repeated(_)));
+    /// Returns what the final read shows about the acknowledged records, for the ledger.
+    pub fn writes(&self, cluster: &dyn ClusterEvidence) -> ProgramWrites {
+        let mut writes = ProgramWrites::new();
+        self.cases(&self.placement(cluster), cluster).for_each(|case| case.add_fates(&mut writes));
+        writes
+    }
+
+    /// Passes each anomaly of the records that were written or fetched to `judge`, with its finding. Returns for each
+    /// process how many records a retry has written twice.
+    pub(crate) fn for_each_sighting(
+        cases: &[Case<'_>],
+        judge: &mut dyn FnMut(ProgramFinding, &TopicPartition, Sighting<'_>),
+    ) -> BTreeMap<Arc<str>, u64> {
+        let mut duplicated = BTreeMap::new();
+        for case in cases {
+            for retry in case.misplaced_retries(false) {
+                let attempt = case.attempt(retry.send());
+                let writer = &case.journal.runs[attempt.act.run].process;
+                *duplicated.entry(writer.clone()).or_default() +=
+                    u64::from(matches!(retry, Misplaced::Repeated(_)));
+
+                let producer_id = attempt.sequence.map(|(producer_id, ..)| producer_id);
+                judge(case.retry_finding(retry), &attempt.partition, Sighting::Retry { writer, producer_id });
             }
+        }
+        reads::for_each_anomaly(cases, &mut |it| judge(it.finding, &it.record.partition, it.sighting));
+        duplicated
+    }
+
+    pub(crate) fn lost_commits(&self, cluster: &dyn ClusterEvidence) -> Vec<ProgramFinding> {
+        self.shared.commits.findings(cluster)
+    }
+
+    /// Checks the guarantee and the habits of each program.
+    pub(crate) fn judge_deliveries(&self, cases: &[Case<'_>]) -> ProgramVerdict {
+        let mut verdict = ProgramVerdict::default();
+        for case in cases {
+            let Case { index, journal, .. } = *case;
             let (mut report, mut abandoned) = (self.activity(index), 0);
             if let Some((delivery, (ending, ends))) = journal.delivery.as_ref().zip(self.endings.get(&index))
             {
@@ -455,9 +489,6 @@ impl Programs {
             report.warnings = case.warnings(abandoned);
             verdict.reports.insert(journal.name.clone(), report);
         }
-        reads::for_each_anomaly(&cases, &mut |anomaly| anomaly.finding.add_to(&mut history));
-        self.shared.commits.findings(cluster).into_iter().for_each(|finding| finding.add_to(&mut history));
-        verdict.findings.append(&mut history);
         verdict
     }
 }

@@ -20,14 +20,13 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::case::{Case, ProgramFinding};
 use super::frames::{self, Decoder, Request};
 use super::ids::{InputIds, excerpt};
-use super::log::{Acknowledgement, Placement, acknowledgement};
+use super::log::{Acknowledgement, Placement, SendId, acknowledgement};
 use super::names::MessageNames;
+use super::resends::Misplaced;
 pub use super::stored::{Logs, PartitionRecords, SentBatches, StoredBatch};
-use super::writes::Anomaly;
 use super::{ClusterEvidence, Ending, Operations, Programs, reads};
 use crate::Checker;
 use crate::ledger::{self, State};
-use crate::mistake::Mistake;
 
 /// An entry of a recording.
 #[derive(Clone, Copy, Debug)]
@@ -371,41 +370,36 @@ impl<'a> OutsideClients<'a> {
 impl ClientsVerdict {
     fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>, mut statistics: ClientReport) {
         let mut unacknowledged = 0;
-        let mut anomalies = case.write_anomalies(false);
-        // The producers that share a client.id have no order among them.
-        anomalies.retain(|anomaly| !matches!(anomaly, Anomaly::Overtaken { .. }));
         // An explanation decodes its batch, and holds for all records of that batch.
-        for alike in anomalies.chunk_by(|one, next| one.shares_attempts_with(*next)) {
-            let (anomaly, count) = (alike[0], alike.len() as u64);
-            let attempt = case.attempt(anomaly.send());
-            let (checker, clue) = match (anomaly, acknowledgement(anomaly.send(), attempt)) {
-                (Anomaly::Gone(_), Some(ack)) => (Checker::LostWrite, Clue::Gone(ack)),
-                (Anomaly::Gone(_), None) => {
-                    unacknowledged += count;
-                    continue;
-                }
-                (Anomaly::Repeated([_, (again, _)]), _) => {
-                    for anomaly in alike {
-                        let Anomaly::Repeated([_, (_, offset)]) = *anomaly else { continue };
-                        let is_new = self.retries.insert((attempt.partition.clone(), offset));
-                        statistics.duplicated += u64::from(is_new);
-                    }
-                    let (first, again) = (attempt.act.at.time, case.attempt(again).act.at.time);
-                    (
-                        Checker::Duplicate,
-                        Clue::Retried { client: client.clone(), broker: attempt.broker, first, again },
-                    )
-                }
-                (Anomaly::Overtaken { .. }, _) => continue,
+        for alike in Vec::from_iter(case.absent_records()).chunk_by(|one, next| one.attempt == next.attempt) {
+            let (attempt, count) = (case.attempt(alike[0]), alike.len() as u64);
+            let Some(ack) = acknowledgement(alike[0], attempt) else {
+                unacknowledged += count;
+                continue;
             };
-            let (headline, mut explanation) = case.explain_write(anomaly);
-            if checker == Checker::LostWrite && attempt.acks == 1 {
-                explanation.mistake = Mistake::WeakAcks;
-            }
-            let finding =
-                explanation.allowed_by(None).finding(checker, reads::subject(&attempt.partition), &headline);
-            self.add(ProgramFinding { count, ..finding }, clue);
+            let (headline, explanation) = case.explain_absent(alike[0]);
+            let subject = reads::subject(&attempt.partition);
+            let finding = explanation.allowed_by(None).finding(Checker::LostWrite, subject, &headline);
+            self.add(ProgramFinding { count, ..finding }, Clue::Gone(ack));
         }
+
+        // The producers that share a client.id have no order among them.
+        let repeated = case.misplaced_retries(false).into_iter().filter_map(|retry| match retry {
+            Misplaced::Repeated(copies) => Some(copies),
+            Misplaced::Overtaken { .. } => None,
+        });
+        let attempts = |copies: &[(SendId, i64); 2]| copies.map(|(id, _)| id.attempt);
+        for alike in Vec::from_iter(repeated).chunk_by(|one, next| attempts(one) == attempts(next)) {
+            let [first, again] = alike[0].map(|(id, _)| case.attempt(id));
+            for [_, (_, offset)] in alike {
+                statistics.duplicated += u64::from(self.retries.insert((first.partition.clone(), *offset)));
+            }
+            let finding = case.retry_finding(Misplaced::Repeated(alike[0]));
+            let (broker, first, again) = (first.broker, first.act.at.time, again.act.at.time);
+            let clue = Clue::Retried { client: client.clone(), broker, first, again };
+            self.add(ProgramFinding { count: alike.len() as u64, ..finding }, clue);
+        }
+
         if statistics.sent + statistics.received > 0 {
             self.clients.insert(case.journal.name.clone(), statistics);
         }

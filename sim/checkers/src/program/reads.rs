@@ -6,12 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wire::TopicPartition;
-use world::SimTime;
 
 use super::case::{Case, ProgramFinding};
 use super::journal::{Answer, Read, ReadRecord, Stamp};
 use super::log::{Acknowledgement, acked_offset, sends_of};
-use crate::evidence::Exemption;
+use super::{AckedRecord, Sighting};
 use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::{Checker, ExemptionKind, Subject};
@@ -19,8 +18,9 @@ use crate::{Checker, ExemptionKind, Subject};
 /// The number of offsets whose statements are in memory at one time.
 const WINDOW: i64 = 1 << 14;
 
-pub struct ReadAnomaly {
+pub struct ReadAnomaly<'a> {
     pub finding: ProgramFinding,
+    pub sighting: Sighting<'a>,
     /// The statement that turned out to be wrong.
     pub record: Acknowledgement,
     /// Whether a consumer has received that record.
@@ -40,16 +40,15 @@ struct Statement<'a> {
     acks: Option<i16>,
 }
 
-impl Statement<'_> {
+impl<'a> Statement<'a> {
     /// A timestamp is `None` if the broker has replaced it.
     fn differs_from(&self, fingerprint: u64, create_time: Option<i64>) -> bool {
         self.fingerprint != fingerprint
             || self.create_time.zip(create_time).is_some_and(|(one, other)| one != other)
     }
 
-    fn weak_acks(&self) -> Option<Exemption> {
-        (self.acks == Some(1))
-            .then(|| ExemptionKind::AcksOne.because(format!("{} sent it with acks=1.", self.who)))
+    fn acknowledged(&self, offset: i64) -> Option<AckedRecord<'a>> {
+        Some(AckedRecord { offset, writer: self.who, acks: self.acks?, acknowledged: self.at.time })
     }
 }
 
@@ -61,7 +60,7 @@ enum Response<'a> {
 }
 
 /// Reports the anomalies of all programs, at most one of each kind for an offset.
-pub fn for_each_anomaly(cases: &[Case<'_>], report: &mut dyn FnMut(ReadAnomaly)) {
+pub fn for_each_anomaly(cases: &[Case<'_>], report: &mut dyn FnMut(ReadAnomaly<'_>)) {
     let mut windows: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for case in cases {
         let produces = (0..case.journal.output.attempts.len()).map(Response::Produce);
@@ -127,7 +126,7 @@ impl<'a> Case<'a> {
     }
 
     /// Compares the statements about one offset, in the order of their times, with each other and with the log.
-    fn inconsistent_offset(&self, same: &[(&TopicPartition, i64, Statement<'_>)]) -> Option<ReadAnomaly> {
+    fn inconsistent_offset(&self, same: &[(&TopicPartition, i64, Statement<'a>)]) -> Option<ReadAnomaly<'a>> {
         let (partition, offset, _) = same[0];
         let statements = same.iter().map(|(.., statement)| statement);
         // The log has the last word. A leader that was replaced may respond later than its successor.
@@ -155,20 +154,19 @@ impl<'a> Case<'a> {
             Some(_) => format!("{who} fetched {noun} there from broker-{broker} at {at}."),
             None => format!("broker-{broker} acknowledged a record of {who} there at {at}."),
         };
-        // A record that was fetched was committed, so its producer's acks are no excuse.
-        let is_uncommitted = fetched.is_none() && wrong.clone().all(|statement| statement.acks == Some(1));
-        let exemption = (self.cluster.loss(partition, offset, SimTime::ZERO))
-            .or_else(|| first.weak_acks().filter(|_| is_uncommitted))
-            .or_else(|| last.weak_acks().filter(|_| logged.is_none()));
+        // Where the log has no record, either statement can be the wrong one.
+        let rival = if logged.is_some() { first } else { last };
+        let sighting =
+            Sighting::ReusedOffset { offset, records: [first, rival].map(|it| it.acknowledged(offset)) };
         let facts = format!("{earlier} {later}{}", self.cluster.cause_of_loss(&record));
         let headline = format!("Offset {offset} of {partition} held two records.");
-        let explanation = Mistake::Cluster.because(facts).allowed_by(exemption);
+        let explanation = Mistake::Cluster.because(facts);
         let finding = explanation.finding(Checker::InconsistentOffsets, subject(partition), &headline);
-        Some(ReadAnomaly { finding, record, was_fetched: fetched.is_some() })
+        Some(ReadAnomaly { finding, sighting, record, was_fetched: fetched.is_some() })
     }
 
     /// Reports a fetched record that is within the final read, and is not among the committed records.
-    fn aborted_read(&self, read: &Read, record: &ReadRecord) -> Option<ReadAnomaly> {
+    fn aborted_read(&self, read: &Read, record: &ReadRecord) -> Option<ReadAnomaly<'a>> {
         let (partition, offset, Read { exchange, .. }) = (&read.partition, record.offset, read);
         if !record.is_transactional || self.log.get(partition, offset).is_some() {
             return None;
@@ -182,8 +180,7 @@ impl<'a> Case<'a> {
         }
         let who = self.who(exchange.answered.run);
         let (level, exemption) = if read.read_committed {
-            let loss = self.cluster.loss(partition, offset, SimTime::ZERO);
-            ("read_committed", loss.or_else(|| self.cluster.changed_outcome(partition, offset)))
+            ("read_committed", None)
         } else {
             let evidence = format!("{who} has isolation.level=read_uncommitted.");
             ("read_uncommitted", Some(ExemptionKind::ReadsUncommitted.because(evidence)))
@@ -197,7 +194,12 @@ impl<'a> Case<'a> {
         let mistake = if read.read_committed { Mistake::Cluster } else { Mistake::ReadUncommitted };
         let explanation = mistake.because(facts).allowed_by(exemption);
         let finding = explanation.finding(Checker::AbortedRead, subject(partition), &headline);
-        Some(ReadAnomaly { finding, record: fetched, was_fetched: true })
+        Some(ReadAnomaly {
+            finding,
+            sighting: Sighting::AbortedRead { offset },
+            record: fetched,
+            was_fetched: true,
+        })
     }
 }
 

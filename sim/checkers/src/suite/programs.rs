@@ -1,5 +1,6 @@
-//! Connects the verdict on programs with the other checkers: it uses their evidence, and they must not take the records
-//! of programs for those of simulated producers.
+//! Judges what the frames of programs show, and gives the checks of their deliveries the evidence about the cluster.
+//!
+//! The other checkers must not take the records of programs for those of simulated producers.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,12 +10,15 @@ use wire::TopicPartition;
 use wire::sans_io::Nanos;
 use world::SimTime;
 
+use super::ledger::NOT_IN_LOG;
 use super::{Checkers, Finding};
+use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::history::{FinalRead, Message};
-use crate::ledger::Loss;
-use crate::program::{Acknowledgement, ClusterEvidence, GroupRead, ProgramFinding, Write};
-use crate::{Detail, ExemptionKind, Subject};
+use crate::program::{
+    AckedRecord, Acknowledgement, ClusterEvidence, GroupRead, LostRecords, ProgramFinding, ProgramVerdict,
+    Programs, Write,
+};
 
 impl Checkers {
     /// Records a batch that a program has sent.
@@ -48,6 +52,33 @@ impl Checkers {
         })
     }
 
+    /// Judges all programs, after [`settle`](Self::settle).
+    pub fn judge_programs(&self, programs: &Programs, cluster: &dyn ClusterEvidence) -> ProgramVerdict {
+        let placement = programs.placement(cluster);
+        let cases: Vec<_> = programs.cases(&placement, cluster).collect();
+        let (mut verdict, mut findings) = (programs.judge_deliveries(&cases), Vec::new());
+
+        let lost = LostRecords::of(&cases);
+        for (at, loss) in self.ledger.lost_records.iter().filter(|(_, loss)| self.ledger.awaits_advice(loss))
+        {
+            let process = &self.ledger.writers[&loss.entry.writer].process;
+            let advised = lost.describe(process, self.partition_of(*at), &loss.entry);
+            let violation = advised.unwrap_or_else(|| self.lost_write(*at, loss));
+            ProgramFinding { violation, exemption: loss.exemption.clone(), count: loss.entry.len() }
+                .add_to(&mut findings);
+        }
+
+        verdict.duplicated = Programs::for_each_sighting(&cases, &mut |finding, partition, sighting| {
+            let judged = || self.view(&partition.topic, partition.partition).sighting(sighting);
+            let exemption = finding.exemption.clone().or_else(judged);
+            ProgramFinding { exemption, ..finding }.add_to(&mut findings);
+        });
+        programs.lost_commits(cluster).into_iter().for_each(|finding| finding.add_to(&mut findings));
+
+        verdict.findings.append(&mut findings);
+        verdict
+    }
+
     pub fn add_program_findings(&mut self, at: SimTime, findings: Vec<ProgramFinding>) {
         for ProgramFinding { violation, exemption, count } in findings {
             let (exemption_kind, evidence) =
@@ -63,16 +94,6 @@ pub struct FinalEvidence<'a> {
     pub scenario: &'a Scenario,
     /// All partitions that exist.
     pub partitions: BTreeSet<TopicPartition>,
-}
-
-impl FinalEvidence<'_> {
-    /// Returns the ledger's losses of programs' records at an offset.
-    fn losses(&self, partition: &TopicPartition, offset: i64) -> impl Iterator<Item = &Loss> {
-        let at = self.checkers.find(&partition.topic, partition.partition);
-        let losses =
-            at.and_then(|at| self.checkers.ledger.book(at)).into_iter().flat_map(|book| &book.of_programs);
-        losses.filter(move |loss| loss.entry.offsets.contains(&offset))
-    }
 }
 
 impl ClusterEvidence for FinalEvidence<'_> {
@@ -107,17 +128,23 @@ impl ClusterEvidence for FinalEvidence<'_> {
     }
 
     fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption> {
-        match self.losses(partition, offset).find(|loss| loss.entry.retry_at >= Some(since)) {
-            // `acks=1` is the program's choice, and no excuse for its delivery.
-            Some(loss) => loss.exemption.clone().filter(|it| it.kind != ExemptionKind::AcksOne),
-            None => {
-                self.checkers.view(&partition.topic, partition.partition).committed_record_gone(offset, since)
-            }
-        }
+        self.checkers.view(&partition.topic, partition.partition).committed_record_lost(offset, since)
+    }
+
+    fn lost_write(
+        &self,
+        partition: &TopicPartition,
+        record: AckedRecord<'_>,
+        sent: SimTime,
+    ) -> Option<Exemption> {
+        self.checkers.view(&partition.topic, partition.partition).acked_record_gone(record, sent)
     }
 
     fn was_dropped(&self, record: &Acknowledgement) -> bool {
-        self.losses(&record.partition, record.offset).any(|loss| loss.entry.retry_at == Some(record.at))
+        let at = self.checkers.find(&record.partition.topic, record.partition.partition);
+        let mut losses = at.into_iter().flat_map(|at| self.checkers.losses_of_programs_at(at, record.offset));
+        // A record that only the final read has missed may never have been appended.
+        losses.any(|loss| loss.entry.retry_at == Some(record.at) && loss.sign != NOT_IN_LOG)
     }
 
     fn offsets_loss(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
@@ -125,16 +152,7 @@ impl ClusterEvidence for FinalEvidence<'_> {
     }
 
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption> {
-        let subject = Subject::Partition(partition.topic.to_string(), partition.partition);
-        self.checkers.findings.iter().find_map(|finding| {
-            let is_producer = matches!(finding.violation.detail, Detail::Batch { producer_id: id, .. } if id == producer_id);
-            let kind = finding.exemption_kind.filter(|_| is_producer && finding.violation.subject == subject)?;
-            Some(kind.because(finding.evidence.clone()?))
-        })
-    }
-
-    fn changed_outcome(&self, partition: &TopicPartition, offset: i64) -> Option<Exemption> {
-        self.checkers.view(&partition.topic, partition.partition).loss_after(offset)
+        self.checkers.view(&partition.topic, partition.partition).forgotten_producer(producer_id)
     }
 
     fn sees_all_commits(&self, group: &str) -> bool {

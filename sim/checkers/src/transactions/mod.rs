@@ -26,6 +26,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
 use crate::Checker;
+use crate::evidence::Exemption;
 use crate::history::{FinalRead, History, PartitionIndex};
 pub use markers::Branch;
 use markers::Markers;
@@ -100,6 +101,18 @@ pub struct Outcome {
     pub marker: Option<(i64, bool)>,
     /// The records of the transaction that the final read has found, although a marker aborts this one.
     pub committed_others: Vec<(PartitionIndex, i64)>,
+}
+
+/// The committed transaction of a program's record, as its frames show it. The fields are those of [`Outcome`].
+#[derive(Clone, Debug)]
+pub(crate) struct CommittedWrite {
+    pub id: String,
+    pub producer: i64,
+    pub began: SimTime,
+    pub since: SimTime,
+    /// Set if an EndTxn request of an earlier transaction with the same epoch got no response. A library may keep its
+    /// epoch under any `transaction.version`.
+    pub late_end: Option<Exemption>,
 }
 
 #[derive(Clone, Debug)]
@@ -368,6 +381,23 @@ impl Transactions {
         let records = self.by_record.range(at_offsets(at, offset..offset + 1));
         let (record, written) = records.max_by_key(|(_, written)| !written.is_dropped)?;
         Some(self.outcome_of(written.transaction, *record))
+    }
+
+    /// Returns the outcome for a program's record at an offset.
+    pub(crate) fn outcome_of_write(
+        &self,
+        at: PartitionIndex,
+        offset: i64,
+        write: &CommittedWrite,
+    ) -> Outcome {
+        Outcome {
+            id: write.id.clone(),
+            began: write.began,
+            since: write.since,
+            fate: Fate::Committed,
+            marker: self.markers.next(at, write.producer, offset, Branch::UNKNOWN),
+            committed_others: Vec::new(),
+        }
     }
 
     fn outcome_of(&self, index: usize, record: Record) -> Outcome {

@@ -25,10 +25,11 @@ impl ScenarioRunner {
             self.inspect_disks(probe);
         }
         self.observer.check_history(probe.now());
-        let verdict = judges_programs.then(|| self.observer.judge_programs(&self.scenario)).flatten();
+        let writes = judges_programs.then(|| self.observer.program_writes(&self.scenario)).flatten();
         let settlement = self.settlement(probe);
-        self.observer.checkers.settle(&settlement, verdict.as_ref().map(|verdict| &verdict.writes));
+        self.observer.checkers.settle(&settlement, writes.as_ref());
         self.observer.publish_losses(probe.now());
+        let verdict = writes.and_then(|_| self.observer.judge_programs(&self.scenario));
         let unchecked = self.observer.report_programs(verdict, probe.now());
         self.stalled_clients.extend(unchecked);
     }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use checkers::ExemptionKind;
 use checkers::evidence::Exemption;
 use checkers::history::FinalRead;
 use checkers::program::outside::{Logs, PartitionRecords, SentBatches};
-use checkers::program::{Acknowledgement, ClusterEvidence};
+use checkers::program::{AckedRecord, Acknowledgement, ClusterEvidence};
 use reports::condense;
 use reports::ledger::Removal;
 use server::Cluster;
@@ -187,6 +188,11 @@ impl ClusterEvidence for Evidence<'_> {
 
     fn loss(&self, _: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
         None
+    }
+
+    /// Real nodes do not show whether the record was committed. This selects the advice, and exempts nothing.
+    fn lost_write(&self, _: &TopicPartition, record: AckedRecord<'_>, _: SimTime) -> Option<Exemption> {
+        (record.acks == 1).then(|| ExemptionKind::AcksOne.because(String::new()))
     }
 
     fn offsets_loss(&self, _: &str, _: Range<SimTime>) -> Option<Exemption> {

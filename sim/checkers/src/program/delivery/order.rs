@@ -12,7 +12,7 @@ use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::journal::Answer;
-use crate::program::writes::has_failed;
+use crate::program::resends::has_failed;
 
 /// Returns the offset of a record, or the number of a line or a request.
 fn position(result: &Outcome) -> i64 {

@@ -13,9 +13,9 @@ use crate::Checker;
 use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::journal::Act;
-use crate::program::log::Fate;
+use crate::program::log::{Fate, SendId};
 use crate::program::names::Words;
-use crate::program::writes::Anomaly;
+use crate::program::resends::Misplaced;
 
 impl Case<'_> {
     pub(super) fn judge_producer(&self, delivery: &Delivery, topic: &str) -> Judgement {
@@ -35,39 +35,48 @@ impl Case<'_> {
             true => self.count_records(topic),
             false => self.check_statements(topic),
         };
-        let anomalies = self.write_anomalies(true).into_iter();
-        for anomaly in anomalies.filter(|anomaly| *self.attempt(anomaly.send()).partition.topic == *topic) {
-            let is_unstated = output.stated.is_empty();
-            judgement.inputs += u64::from(is_unstated && matches!(anomaly, Anomaly::Gone(_)));
-            if is_unstated && matches!(anomaly, Anomaly::Repeated(_)) {
-                (judgement.inputs, judgement.processed) = (judgement.inputs - 1, judgement.processed - 1);
-                judgement.duplicates += 1;
-            }
-            let checker = match anomaly {
-                Anomaly::Gone(_) if is_unstated && self.journal.forbids_loss() => Checker::MissingResult,
-                Anomaly::Repeated(_) if is_unstated && self.journal.forbids_duplicates() => {
-                    Checker::DuplicateResult
-                }
-                Anomaly::Overtaken { .. } if delivery.ordered => Checker::ReorderedResult,
-                _ => continue,
-            };
-            let (headline, explanation) = self.explain_write(anomaly);
-            let sends = match anomaly {
-                Anomaly::Gone(id) => vec![id],
-                Anomaly::Repeated([(first, _), (again, _)])
-                | Anomaly::Overtaken { first_try: first, older: (again, _), .. } => vec![first, again],
-            };
-            let handling = || self.record_handling(topic, &sends, None);
-            explanation
-                .finding(checker, self.subject(), &headline)
-                .add_with(&mut judgement.findings, &handling);
-        }
+        self.check_records(delivery, topic, &mut judgement);
         if judgement.processed == 0 && judgement.findings.is_empty() && judgement.problem.is_none() {
             return refusal(format!(
                 "no record of {name} is committed in {topic}, so its delivery was not checked"
             ));
         }
         judgement
+    }
+
+    /// Adds the records that are lost, repeated or out of order. Where there are statements, only the order is left to check.
+    fn check_records(&self, delivery: &Delivery, topic: &str, judgement: &mut Judgement) {
+        let is_unstated = self.journal.output.stated.is_empty();
+        let is_own = |id: &SendId| *self.attempt(*id).partition.topic == *topic;
+        let mut report = |checker, (headline, explanation): (String, Explanation), sends: &[SendId]| {
+            let handling = || self.record_handling(topic, sends, None);
+            explanation
+                .finding(checker, self.subject(), &headline)
+                .add_with(&mut judgement.findings, &handling);
+        };
+
+        for id in self.absent_records().filter(|id| is_unstated && is_own(id)) {
+            judgement.inputs += 1;
+            if self.journal.forbids_loss() {
+                report(Checker::MissingResult, self.explain_absent(id), &[id]);
+            }
+        }
+
+        for retry in self.misplaced_retries(true).into_iter().filter(|retry| is_own(&retry.send())) {
+            match retry {
+                Misplaced::Repeated([(first, _), (again, _)]) if is_unstated => {
+                    (judgement.inputs, judgement.processed) = (judgement.inputs - 1, judgement.processed - 1);
+                    judgement.duplicates += 1;
+                    if self.journal.forbids_duplicates() {
+                        report(Checker::DuplicateResult, self.explain_retry(retry), &[first, again]);
+                    }
+                }
+                Misplaced::Overtaken { first_try, older: (again, _), .. } if delivery.ordered => {
+                    report(Checker::ReorderedResult, self.explain_retry(retry), &[first_try, again]);
+                }
+                _ => {}
+            }
+        }
     }
 
     fn count_records(&self, topic: &str) -> Judgement {

@@ -12,7 +12,7 @@ use crate::mistake::Mistake;
 use crate::program::case::{Case, Explanation, ProgramFinding};
 use crate::program::journal::{Act, Attempt, PartitionId};
 use crate::program::log::SendId;
-use crate::program::writes::has_failed;
+use crate::program::resends::has_failed;
 
 /// Explains the results beyond the `intended` ones. The surplus is exempt only if each of its results is.
 ///

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use broker_core::event::PartitionState;
 use client::WholeRecord;
 use codecs::StdCodecs;
 use scenario::builtin::Report;
@@ -17,17 +18,20 @@ use wire::frame::{encode_any_request, encode_any_response};
 use wire::messages::*;
 use wire::sans_io::{ConnId, Nanos};
 use wire::{Compression, ErrorCode, Rope, TopicPartition, Uuid};
-use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use world::{ProcEvent, ProcId, ProgramEvent, SimEventKind, SimTime};
 
 use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::handling::DependencyFault;
 use crate::history::FinalRead;
+use crate::ledger::{Writer, WriterKind};
 use crate::program::{
-    ClusterEvidence, DownBroker, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait,
+    AckedRecord, ClusterEvidence, DownBroker, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait,
 };
+use crate::suite::{Checkers, LogState, Settlement};
 
 const STEP: Nanos = Nanos::from_millis(100);
+const PROCESSES: [&str; 3] = ["billing", "billing.2", "db"];
 const ORDERS: Uuid = Uuid([1; 16]);
 const INVOICES: Uuid = Uuid([2; 16]);
 
@@ -51,6 +55,8 @@ pub enum Dialect {
 
 pub struct Lab {
     pub programs: Programs,
+    /// They take the cluster for real nodes, of which they know only the responses and the final read.
+    checkers: Checkers,
     /// Every frame so far.
     pub events: Vec<SimEventKind>,
     pub reads: Vec<GroupRead>,
@@ -89,6 +95,18 @@ fn record(offset: i64, value: &str) -> WholeRecord {
     WholeRecord { offset, create_time: Some(0), key: b"k".to_vec(), value: value.into(), headers: Vec::new() }
 }
 
+fn checkers() -> Checkers {
+    let text = r#"{ "title": "Test", "cluster": { "brokers": 2 }, "steps": [{ "wait": "1s" }] }"#;
+    let file = scenario::parse("test.json".as_ref(), text.to_owned()).unwrap();
+    let mut checkers = Checkers::new(&file.variant(None).unwrap());
+    checkers.set_real_nodes();
+    for (index, name) in (0..).zip(PROCESSES) {
+        let writer = Writer { process: name.into(), client: name.into(), kind: WriterKind::Program };
+        checkers.ledger.register(ProcId(index), writer);
+    }
+    checkers
+}
+
 fn error_code(name: &str) -> i16 {
     (1..128).find(|code| ErrorCode::from(*code).name() == name).unwrap_or(0)
 }
@@ -110,6 +128,7 @@ impl Lab {
                 vec!["shop".to_owned()],
                 vec![("billing".to_owned(), Some(delivery)), ("db".to_owned(), None)],
             ),
+            checkers: checkers(),
             events: Vec::new(),
             reads: Vec::new(),
             dialect,
@@ -266,6 +285,11 @@ impl Lab {
     fn emit(&mut self, event: SimEventKind) {
         let effects =
             self.programs.on_event(usize::from(&*self.process == "db"), &self.process, self.now, &event);
+        let writer = ProcId(PROCESSES.iter().position(|name| **name == *self.process).unwrap() as u32);
+        effects
+            .acks
+            .iter()
+            .for_each(|(partition, ack)| self.checkers.on_acknowledged(writer, partition, *ack));
         self.reads.extend(effects.reads);
         self.events.push(event);
     }
@@ -648,7 +672,33 @@ impl Lab {
             self.programs
                 .on_final_record(&TopicPartition::new(&*self.topics[record.offset as usize], 0), record);
         }
-        self.programs.judge(&self)
+        self.close_ledger();
+        self.checkers.judge_programs(&self.programs, &self)
+    }
+
+    fn close_ledger(&mut self) {
+        let mut settlement = Settlement::default();
+        for at in Vec::from_iter(self.checkers.ledger_partitions().map(|(at, ..)| at)) {
+            let partition = self.checkers.partition_of(at);
+            let read = self.final_read(&partition).unwrap();
+            self.checkers.set_final_contents(&partition.topic, partition.partition, &[], read);
+            settlement.logs.insert(at, LogState::Led(None));
+
+            if self.has("unclean") {
+                let led_by = |leader| PartitionState {
+                    leader,
+                    leader_epoch: leader,
+                    partition_epoch: leader,
+                    replicas: vec![1, 2],
+                    isr: vec![leader],
+                    elr: Vec::new(),
+                    last_known_elr: Vec::new(),
+                };
+                self.checkers.on_partition_change(self.now, &partition, Some(&led_by(1)), &led_by(2));
+            }
+        }
+        let writes = self.programs.writes(self);
+        self.checkers.settle(&settlement, Some(&writes));
     }
 }
 
@@ -682,6 +732,17 @@ impl ClusterEvidence for Lab {
     fn loss(&self, partition: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
         let is_lost = self.has(if &*partition.topic == "orders" { "unclean-input" } else { "unclean" });
         is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
+    }
+
+    fn lost_write(
+        &self,
+        partition: &TopicPartition,
+        record: AckedRecord<'_>,
+        sent: SimTime,
+    ) -> Option<Exemption> {
+        let is_weak = record.acks == 1 && !self.has("committed");
+        let weak_acks = is_weak.then(|| ExemptionKind::AcksOne.because(String::new()));
+        self.loss(partition, record.offset, sent).or(weak_acks)
     }
 
     fn offsets_loss(&self, _: &str, span: Range<SimTime>) -> Option<Exemption> {

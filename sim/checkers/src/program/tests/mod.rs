@@ -151,6 +151,13 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
     ),
     (
         "",
+        "set acks=1 committed; fetch 0 2; send 0 gone; send 1; commit 2",
+        "missing-result",
+        Mistake::Cluster,
+        "The cluster has lost it, not billing.",
+    ),
+    (
+        "",
         "set acks=0; fetch 0 2; send 0 lost; send 1 written; commit 2",
         "missing-result",
         Mistake::WeakAcks,

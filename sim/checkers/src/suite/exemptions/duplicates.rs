@@ -6,12 +6,12 @@
 use broker_core::coordinator::TRANSACTION_TOPIC;
 
 use super::PartitionView;
-use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::evidence::drops::Dropped;
 use crate::history::Message;
 use crate::suite::Checkers;
 use crate::transactions::Fate;
+use crate::{Detail, ExemptionKind, Subject};
 
 impl PartitionView<'_> {
     pub(super) fn duplicate(self, message: Message, offset: i64) -> Option<Exemption> {
@@ -37,6 +37,17 @@ impl PartitionView<'_> {
             })
             .or_else(|| route().find_map(|topic| checkers.copied_again(topic, message)))
             .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Returns why a leader may have appended a batch of an idempotent producer twice, with the same sequence number.
+    pub(in crate::suite) fn forgotten_producer(self, producer_id: i64) -> Option<Exemption> {
+        // Such a batch does not continue its producer's previous one, which was judged when it was appended.
+        let subject = Subject::Partition(self.topic.to_owned(), self.partition);
+        self.checkers.findings.iter().find_map(|finding| {
+            let is_producer = matches!(finding.violation.detail, Detail::Batch { producer_id: id, .. } if id == producer_id);
+            let kind = finding.exemption_kind.filter(|_| is_producer && finding.violation.subject == subject)?;
+            Some(kind.because(finding.evidence.clone()?))
+        })
     }
 }
 

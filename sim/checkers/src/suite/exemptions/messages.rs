@@ -103,7 +103,7 @@ impl<'a> PartitionView<'a> {
     }
 
     /// Returns why the committed record that was at `offset` at the time `since` may no longer be there.
-    pub(in crate::suite) fn committed_record_gone(self, offset: i64, since: SimTime) -> Option<Exemption> {
+    pub(super) fn committed_record_gone(self, offset: i64, since: SimTime) -> Option<Exemption> {
         let mut drops = self.drops().filter(|dropped| dropped.until.at >= since);
         drops
             .find_map(|dropped| self.drop_exemption(dropped, offset))
@@ -111,8 +111,19 @@ impl<'a> PartitionView<'a> {
             .or_else(|| self.missing_without_drop(offset, None))
     }
 
+    /// Returns why a committed record of any writer, which was at `offset` at the time `since`, may have been lost.
+    pub(in crate::suite) fn committed_record_lost(self, offset: i64, since: SimTime) -> Option<Exemption> {
+        // The ledger also knows of records that were destroyed without a drop.
+        let losses = self.index().into_iter().flat_map(|at| self.checkers.losses_of_programs_at(at, offset));
+        let mut exemptions = losses
+            .filter(|loss| loss.entry.retry_at >= Some(since))
+            .filter_map(|loss| loss.exemption.clone());
+        let of_committed = exemptions.find(|exemption| exemption.kind != ExemptionKind::AcksOne);
+        of_committed.or_else(|| self.committed_record_gone(offset, since))
+    }
+
     /// Returns why committed records beyond `offset` may be gone, such as the marker of the transaction there.
-    pub(in crate::suite) fn loss_after(self, offset: i64) -> Option<Exemption> {
+    pub(super) fn loss_after(self, offset: i64) -> Option<Exemption> {
         self.committed_loss(|dropped| dropped.offsets.end > offset)
     }
 

@@ -24,6 +24,7 @@ use crate::evidence::copies::{Durability, FaultKind};
 use crate::evidence::deletions::Deletion;
 use crate::evidence::drops::Dropped;
 use crate::history::{Message, PartitionIndex};
+use crate::program::Sighting;
 use crate::replicas::losses::Evidence;
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
@@ -127,6 +128,22 @@ impl<'a> PartitionView<'a> {
                 _ => self.owned_twice(group, *since),
             },
             _ => self.replica_invariant(violation),
+        }
+    }
+
+    /// Returns why something that a program's frames show is not a broken guarantee.
+    pub(super) fn sighting(self, sighting: Sighting<'_>) -> Option<Exemption> {
+        let lost = |offset| self.committed_record_lost(offset, SimTime::ZERO);
+        match sighting {
+            Sighting::Retry { writer, producer_id: None } => Some(
+                ExemptionKind::NotIdempotent.because(format!("{writer} retried it without idempotence.")),
+            ),
+            Sighting::Retry { producer_id: Some(producer_id), .. } => self.forgotten_producer(producer_id),
+            Sighting::ReusedOffset { offset, records } => records.iter().find_map(|record| match record {
+                Some(record) => self.acked_record_gone(*record, SimTime::ZERO),
+                None => lost(offset),
+            }),
+            Sighting::AbortedRead { offset } => lost(offset).or_else(|| self.loss_after(offset)),
         }
     }
 

@@ -1,10 +1,14 @@
 //! Exemptions for acknowledged records that are lost. `writer` and `acks` are those of the record's own request.
 
+use world::SimTime;
+
 use super::PartitionView;
 use crate::evidence::Exemption;
 use crate::history::Message;
 use crate::ledger::{Writer, WriterKind};
+use crate::program::AckedRecord;
 use crate::replicas::terms::epoch_at;
+use crate::transactions::CommittedWrite;
 use crate::{Checker, ExemptionKind};
 
 /// Exempts a record for which no broker gave an offset.
@@ -18,6 +22,13 @@ fn acks_one(writer: &str, acks: i16) -> Option<Exemption> {
     (acks == 1).then(|| ExemptionKind::AcksOne.because(format!("{writer} sent it with acks=1.")))
 }
 
+/// Exempts a record that was not committed when `leader` took over without it.
+fn never_committed(offset: i64, (epoch, leader): (i32, i32), writer: &str, acks: i16) -> Option<Exemption> {
+    let lacks =
+        format!("Offset {offset} was never committed, and broker-{leader} led epoch {epoch} without it.");
+    Some(acks_one(writer, acks)?.and(&lacks))
+}
+
 impl PartitionView<'_> {
     /// Exempts the record of `epoch` at `offset`, which the newest leader lacks.
     pub(in crate::suite) fn dropped_write(
@@ -27,12 +38,7 @@ impl PartitionView<'_> {
         writer: &str,
         acks: i16,
     ) -> Option<Exemption> {
-        let uncommitted = |(epoch, leader): (i32, i32)| {
-            let lacks = format!(
-                "Offset {offset} was never committed, and broker-{leader} led epoch {epoch} without it."
-            );
-            Some(acks_one(writer, acks)?.and(&lacks))
-        };
+        let uncommitted = |term| never_committed(offset, term, writer, acks);
         let drops = self.drops().filter(|dropped| dropped.offsets.contains(&offset));
         let mut drops =
             drops.filter(|dropped| epoch_at(&dropped.epochs, offset).unwrap_or(-1) == epoch).peekable();
@@ -62,6 +68,35 @@ impl PartitionView<'_> {
             return state.copies().total_loss_exemption(offset, self.durability(), self.clock());
         }
         Some(acks_one(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
+    }
+
+    /// Exempts a program's record that the log does not have as committed, although its transaction was committed.
+    pub(in crate::suite) fn aborted_write(self, offset: i64, write: &CommittedWrite) -> Option<Exemption> {
+        let outcome = self.checkers.transactions.outcome_of_write(self.index()?, offset, write);
+        self.transaction(Checker::LostWrite, offset, &outcome).or_else(|| write.late_end.clone())
+    }
+
+    /// Returns why a program's record may no longer be at its offset. Faults before `since` do not count.
+    pub(in crate::suite) fn acked_record_gone(
+        self,
+        record: AckedRecord<'_>,
+        since: SimTime,
+    ) -> Option<Exemption> {
+        let AckedRecord { offset, writer, acks, acknowledged } = record;
+        let mut losses =
+            self.index().into_iter().flat_map(|at| self.checkers.losses_of_programs_at(at, offset));
+        if let Some(loss) = losses.find(|loss| loss.entry.retry_at == Some(acknowledged)) {
+            return loss.exemption.clone();
+        }
+
+        // The ledger has no loss if the log has another attempt, if the topic is deleted, or if the transaction was aborted.
+        let uncommitted = || {
+            let mut drops = self.drops().filter(|it| it.until.at >= since && it.offsets.contains(&offset));
+            let takeover = &drops.find(|it| !it.committed().contains(&offset))?.takeover;
+            never_committed(offset, (takeover.epoch, takeover.leader), writer, acks)
+        };
+        let on_real_nodes = || acks_one(writer, acks).filter(|_| self.checkers.real_nodes.is_some());
+        self.committed_record_gone(offset, since).or_else(uncommitted).or_else(on_real_nodes)
     }
 
     /// Exempts a record that is not in the log, although no leader was seen to drop it.

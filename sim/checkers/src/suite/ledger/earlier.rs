@@ -135,7 +135,7 @@ impl Checkers {
                 }
                 message.into_iter().for_each(|message| self.history.set_expected(at, message, false));
                 reader
-                    .losses_in_log(at, &entry, message)
+                    .losses_in_log(at, &entry, message, None)
                     .into_iter()
                     .for_each(|loss| self.ledger.lose(at, loss));
             }

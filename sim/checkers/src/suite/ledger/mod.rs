@@ -31,6 +31,7 @@ use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 use crate::transactions::Branch;
 pub(super) use earlier::EarlierFindings;
+pub(super) use settle::NOT_IN_LOG;
 pub use settle::{LogState, Settlement};
 
 /// The messages of the scenario's producers, by offset and producer.
@@ -46,12 +47,21 @@ enum Place {
 }
 
 impl Checkers {
-    /// Returns the writer, the partition and the offsets of the lost records that have no name.
+    /// Returns the writer, the partition and the offsets of the lost records that have an offset and no name.
     pub fn lost_records(&self) -> impl Iterator<Item = (ProcId, TopicPartition, Range<i64>)> {
-        self.ledger.lost_records.iter().map(|(at, entry)| {
-            let partition = TopicPartition::new(&*self.topic_of(*at), self.history.name(*at).1);
-            (entry.writer, partition, entry.offsets.clone())
-        })
+        let placed = self.ledger.lost_records.iter().filter(|(_, loss)| loss.entry.offsets.start >= 0);
+        placed.map(|(at, loss)| (loss.entry.writer, self.partition_of(*at), loss.entry.offsets.clone()))
+    }
+
+    /// Returns the losses of programs at an offset.
+    pub(super) fn losses_of_programs_at(
+        &self,
+        at: PartitionIndex,
+        offset: i64,
+    ) -> impl Iterator<Item = &Loss> {
+        let here = self.ledger.lost_records.iter().filter(move |(partition, _)| *partition == at);
+        let losses = here.map(|(_, loss)| loss).filter(move |loss| loss.entry.offsets.contains(&offset));
+        losses.filter(|loss| self.ledger.kind(loss.entry.writer) == WriterKind::Program)
     }
 
     /// Enters a batch of a program or a mirror whose transaction, if it has one, is committed.
@@ -302,14 +312,23 @@ impl Checkers {
             return self.ledger.book_mut(at).close(writer, numbers.len() as u64, state);
         }
         let loss = Loss {
-            entry: Entry::new(writer, acks, -(numbers.len() as i64)..0),
-            epoch: None,
             messages: numbers.clone().map(|number| (-1, Message { client, number })).collect(),
             detail: Detail::Message(Message { client, number: numbers.start }),
-            sign: settle::NOT_IN_LOG.to_owned(),
-            exemption: super::exemptions::unconfirmed_write(&self.ledger.writers[&writer].process, acks),
+            ..self.loss_without_offset(writer, acks, numbers.len() as u64)
         };
         self.ledger.lose(at, loss);
+    }
+
+    /// Judges records that a log lacks, and for which no broker gave an offset.
+    fn loss_without_offset(&self, writer: ProcId, acks: i16, count: u64) -> Loss {
+        Loss {
+            entry: Entry::new(writer, acks, -count.cast_signed()..0),
+            epoch: None,
+            messages: Vec::new(),
+            detail: Detail::None,
+            sign: NOT_IN_LOG.to_owned(),
+            exemption: super::exemptions::unconfirmed_write(&self.ledger.writers[&writer].process, acks),
+        }
     }
 
     /// Returns true if the brokers' disks are known to have no record of a partition.

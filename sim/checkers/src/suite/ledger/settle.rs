@@ -1,6 +1,7 @@
 //! Compares the open messages with the logs. A message is present only if a log was seen to have it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use reports::ledger::{Removal, Unchecked};
 use wire::TopicPartition;
@@ -8,11 +9,10 @@ use world::ProcId;
 
 use super::{Checkers, by_offset};
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
-use crate::ledger::{Entry, Loss, Offsets, State, Unplaced, WriterKind};
-use crate::program::ProgramWrites;
+use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
 
-pub(super) const NOT_IN_LOG: &str = "the leader's log does not have it";
+pub(in crate::suite) const NOT_IN_LOG: &str = "the leader's log does not have it";
 
 /// What is known about a partition, besides the final read.
 #[derive(Clone, Debug)]
@@ -70,6 +70,8 @@ impl Checkers {
     }
 
     /// Gives every open message its final state. This follows [`check_history`](Self::check_history).
+    ///
+    /// With `programs`, their losses are left to [`judge_programs`](Self::judge_programs) to report.
     pub fn settle(&mut self, settlement: &Settlement, programs: Option<&ProgramWrites>) {
         if std::mem::replace(&mut self.ledger.is_closed, true) {
             return;
@@ -86,14 +88,20 @@ impl Checkers {
             book.unplaced.clear();
             let overwritten =
                 std::mem::take(&mut book.overwritten).into_iter().map(|it| (it, State::Lost, None));
-            overwritten.chain(entries).for_each(|decision| self.apply(at, decision));
+            overwritten.chain(entries).for_each(|decision| self.apply(at, decision, programs));
             for (client, unplaced, state) in unplaced {
                 if matches!(state, State::Unchecked(Unchecked::NoLeader | Unchecked::Unreadable)) {
                     self.history.unseen(at, -1, Message { client, number: unplaced.numbers.start });
                 }
                 self.close_unplaced(at, client, &unplaced, state);
             }
-            self.report_unexplained_losses(at, programs);
+        }
+
+        // A run that has ended early has no advice for its programs.
+        if programs.is_none() {
+            let waiting = self.ledger.lost_records.iter().filter(|(_, loss)| self.ledger.awaits_advice(loss));
+            let waiting: Vec<_> = waiting.cloned().collect();
+            self.ledger.unreported.extend(waiting);
         }
     }
 
@@ -116,7 +124,12 @@ impl Checkers {
         }
     }
 
-    fn apply(&mut self, at: PartitionIndex, (entry, state, message): Decision) {
+    fn apply(
+        &mut self,
+        at: PartitionIndex,
+        (entry, state, message): Decision,
+        programs: Option<&ProgramWrites>,
+    ) {
         if let (State::Unchecked(_), Some(message)) = (state, message) {
             self.history.unseen(at, entry.offsets.start, message);
         }
@@ -125,7 +138,7 @@ impl Checkers {
         }
         // Without drops and names, a loss cannot be told from a deletion, nor a bug from a wiped disk.
         let is_unsure = self.real_nodes.is_some() && self.ledger.kind(entry.writer) == WriterKind::Tool;
-        for loss in self.losses_in_log(at, &entry, message) {
+        for loss in self.losses_in_log(at, &entry, message, programs) {
             if is_unsure && (loss.exemption.is_none() || self.settings.deletion_requested) {
                 self.ledger.book_mut(at).close(
                     entry.writer,
@@ -144,17 +157,25 @@ impl Checkers {
         at: PartitionIndex,
         entry: &Entry,
         message: Option<Message>,
+        programs: Option<&ProgramWrites>,
     ) -> Vec<Loss> {
         let (topic, partition) = self.history.topic_and_number(at);
         let writer = &self.ledger.writers[&entry.writer];
+        let view = self.view(topic, partition);
         let judge = |offset| {
-            let exemption = self.view(topic, partition).absent_write(offset, message, writer, entry.acks);
-            exemption.or_else(|| self.withdrawn_exemption(at, offset))
+            let of_transaction = match self.absence(at, entry, offset, programs) {
+                Some(Absence::ReusedSequence) => return None,
+                Some(Absence::InTransaction(write)) => view.aborted_write(offset, write),
+                Some(Absence::Unexplained) | None => None,
+            };
+            of_transaction
+                .or_else(|| view.absent_write(offset, message, writer, entry.acks))
+                .or_else(|| self.withdrawn_exemption(at, offset))
         };
         self.losses(at, entry, &by_offset(entry.offsets.clone().zip(message)), NOT_IN_LOG, judge)
     }
 
-    /// Closes what programs have sent with `acks=0`. Their verdict has looked for it by its content.
+    /// Closes what programs have sent with `acks=0`. It was looked for by its content.
     fn settle_unplaced_of_programs(&mut self, at: PartitionIndex, programs: Option<&ProgramWrites>) {
         let mut sent = BTreeMap::<ProcId, u64>::new();
         for unplaced in &self.ledger.book_mut(at).unplaced {
@@ -166,24 +187,26 @@ impl Checkers {
             let (found, gone) = writes.map_or((0, 0), |it| (it.found_without_offset, it.gone_without_offset));
             let book = self.ledger.book_mut(at);
             book.close(writer, found, State::Present);
-            book.close(writer, gone, State::Lost);
             book.close(writer, count.saturating_sub(found + gone), State::Unchecked(Unchecked::NoOffset));
-        }
-    }
-
-    /// Reports the losses of programs for which their verdict has no finding, as in a run that has ended early.
-    fn report_unexplained_losses(&mut self, at: PartitionIndex, programs: Option<&ProgramWrites>) {
-        for loss in self.ledger.book_mut(at).of_programs.clone() {
-            let writes = programs.and_then(|all| all.get(&self.program_key(at, loss.entry.writer)));
-            if !writes.is_some_and(|it| it.is_gone(loss.entry.offsets.start, loss.entry.retry_at)) {
-                self.ledger.unreported.push((at, loss));
+            if gone > 0 {
+                self.ledger.lose(at, self.loss_without_offset(writer, 0, gone));
             }
         }
     }
 
-    fn program_key(&self, at: PartitionIndex, writer: ProcId) -> (std::sync::Arc<str>, TopicPartition) {
-        let (topic, partition) = self.history.topic_and_number(at);
-        (self.ledger.writers[&writer].process.clone(), TopicPartition::new(topic, partition))
+    /// Returns what the frames show about a program's record, if the log has no such content.
+    fn absence<'a>(
+        &self,
+        at: PartitionIndex,
+        entry: &Entry,
+        offset: i64,
+        programs: Option<&'a ProgramWrites>,
+    ) -> Option<&'a Absence> {
+        programs?.get(&self.program_key(at, entry.writer))?.gone.get(&(offset, entry.retry_at?))
+    }
+
+    fn program_key(&self, at: PartitionIndex, writer: ProcId) -> (Arc<str>, TopicPartition) {
+        (self.ledger.writers[&writer].process.clone(), self.partition_of(at))
     }
 }
 
@@ -221,10 +244,8 @@ impl<'a> Comparison<'a> {
     fn record(&mut self, entry: &Entry, kind: WriterKind, offset: i64) -> (State, Option<Message>) {
         let (checkers, (read, found)) = (self.checkers, self.reading(kind));
         let missing = self.take_missing(kind, offset);
-        let is_gone = kind == WriterKind::Program && {
-            let writes = self.programs.and_then(|all| all.get(&checkers.program_key(self.at, entry.writer)));
-            writes.is_some_and(|writes| writes.is_gone(offset, entry.retry_at))
-        };
+        let is_gone =
+            kind == WriterKind::Program && checkers.absence(self.at, entry, offset, self.programs).is_some();
         let (removed_below, removal) = self.removal();
         let state = match missing {
             _ if is_gone => State::Lost,

@@ -1,0 +1,29 @@
+//! What the content of the logs shows about the records of programs, which have no names.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use wire::TopicPartition;
+use world::SimTime;
+
+use crate::transactions::CommittedWrite;
+
+/// By process and partition.
+pub type ProgramWrites = BTreeMap<(Arc<str>, TopicPartition), WriteFates>;
+
+#[derive(Clone, Debug, Default)]
+pub struct WriteFates {
+    /// The records that the log lacks, by their offset and the time of their acknowledgement.
+    pub(crate) gone: BTreeMap<(i64, SimTime), Absence>,
+    pub(crate) gone_without_offset: u64,
+    pub(crate) found_without_offset: u64,
+}
+
+/// What the frames show about a record that the log lacks.
+#[derive(Clone, Debug)]
+pub(crate) enum Absence {
+    /// The leader may have taken its batch for the retry of another one. No fault of the cluster excuses that.
+    ReusedSequence,
+    InTransaction(Box<CommittedWrite>),
+    Unexplained,
+}

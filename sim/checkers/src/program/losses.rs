@@ -1,0 +1,178 @@
+//! Finds by their content the acknowledged records that the logs lack, and words the advice on them.
+//!
+//! The ledger decides which of them are lost, and whether Kafka allows that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use wire::TopicPartition;
+use world::SimTime;
+
+use super::AckedRecord;
+use super::case::{Case, Explanation};
+use super::frames::whole_records;
+use super::ids::excerpt;
+use super::journal::Attempt;
+use super::log::{Fate, SendId, acked_offset, acknowledgement};
+use super::reads::subject;
+use crate::evidence::Exemption;
+use crate::ledger::{Absence, Entry, ProgramWrites};
+use crate::mistake::Mistake;
+use crate::transactions::CommittedWrite;
+use crate::{Checker, ExemptionKind, Violation};
+
+/// The process and the partition of a record, and its offset with the time of its acknowledgement.
+type Place = (Arc<str>, TopicPartition, Option<(i64, SimTime)>);
+
+/// The sends of the records that the logs lack. Of those without an offset, it has the first.
+pub(crate) struct LostRecords<'a>(BTreeMap<Place, (&'a Case<'a>, SendId)>);
+
+impl<'a> LostRecords<'a> {
+    pub fn of(cases: &'a [Case<'a>]) -> LostRecords<'a> {
+        let mut sends = BTreeMap::new();
+        for case in cases {
+            case.absent_records().for_each(|id| _ = sends.entry(case.place(id)).or_insert((case, id)));
+        }
+        LostRecords(sends)
+    }
+
+    /// Describes the first record of an entry that the ledger has closed as lost, with the mistake and the advice.
+    pub fn describe(
+        &self,
+        process: &Arc<str>,
+        partition: TopicPartition,
+        entry: &Entry,
+    ) -> Option<Violation> {
+        let (subject, acknowledged) =
+            (subject(&partition), entry.retry_at.map(|at| (entry.offsets.start, at)));
+        let (case, id) = *self.0.get(&(process.clone(), partition, acknowledged))?;
+        let (headline, explanation) = case.explain_absent(id);
+        Some(explanation.finding(Checker::LostWrite, subject, &headline).violation)
+    }
+}
+
+impl<'a> Case<'a> {
+    /// Returns the confirmed send of each record of which the log has no attempt.
+    pub(super) fn absent_records(&self) -> impl Iterator<Item = SendId> {
+        let is_written = |id: &SendId| matches!(self.placement.fate(*id), Fate::Found(_) | Fate::Removed(_));
+        // Whether a failed attempt was written may be unknown. The acknowledged one is lost all the same.
+        let unwritten = self.records().filter(move |sends| !sends.iter().any(is_written));
+        unwritten.filter_map(|sends| self.gone(&sends[sends.len() - 1..]))
+    }
+
+    /// Returns the last of these sends that was confirmed, if none of them can be in the log.
+    pub fn gone(&self, sends: &[SendId]) -> Option<SendId> {
+        let is_confirmed = |id: &&SendId| {
+            let attempt = self.attempt(**id);
+            self.journal.output.is_confirmed(attempt)
+                && (attempt.acks == 0 || acked_offset(**id, attempt).is_some())
+        };
+        let all_absent = sends.iter().all(|id| self.placement.fate(*id) == Fate::Absent);
+        sends.iter().rfind(is_confirmed).copied().filter(|_| all_absent)
+    }
+
+    pub(super) fn add_fates(&self, all: &mut ProgramWrites) {
+        for id in self.absent_records() {
+            let (process, partition, acknowledged) = self.place(id);
+            let fates = all.entry((process, partition)).or_default();
+            match acknowledged {
+                Some(acknowledged) => _ = fates.gone.insert(acknowledged, self.absence(id)),
+                None => fates.gone_without_offset += 1,
+            }
+        }
+
+        for (id, attempt, _) in self.sends().filter(|(id, attempt, _)| acked_offset(*id, attempt).is_none()) {
+            if self.journal.output.is_confirmed(attempt) && matches!(self.placement.fate(id), Fate::Found(_))
+            {
+                let (process, partition, _) = self.place(id);
+                all.entry((process, partition)).or_default().found_without_offset += 1;
+            }
+        }
+    }
+
+    fn place(&self, id: SendId) -> Place {
+        let attempt = self.attempt(id);
+        let acknowledged = acknowledgement(id, attempt).map(|ack| (ack.offset, ack.at));
+        (self.journal.runs[attempt.act.run].process.clone(), attempt.partition.clone(), acknowledged)
+    }
+
+    fn absence(&self, id: SendId) -> Absence {
+        if self.explain_reused_sequence(id, "it").is_some() {
+            return Absence::ReusedSequence;
+        }
+        let attempt = self.attempt(id);
+        let Some((index, (producer, ..))) = attempt.transaction.zip(attempt.sequence) else {
+            return Absence::Unexplained;
+        };
+
+        let transactions = &self.journal.output.transactions;
+        let own = &transactions[index];
+        let previous = transactions[..index].iter().rfind(|other| other.id == own.id && other.is_committed());
+        Absence::InTransaction(Box::new(CommittedWrite {
+            id: own.id.clone(),
+            producer,
+            began: own.began.at.time,
+            since: previous.map_or(SimTime::ZERO, |previous| previous.began.at.time),
+            late_end: self.ended_by_late_request(attempt),
+        }))
+    }
+
+    /// Returns the name of a record for the beginning of a sentence.
+    pub fn label(&self, id: SendId) -> String {
+        let (record, client) = (self.record(id), &self.journal.name);
+        let value =
+            self.attempt(id).batch.as_ref().map(|batch| whole_records(batch).swap_remove(id.record).value);
+        match (record.names.first(), value.filter(|value| !value.is_empty())) {
+            (Some(message), _) => format!("The record of {client} for {}", self.names.format(*message)),
+            (None, Some(value)) => format!("The record \"{}\" of {client}", excerpt(&value)),
+            (None, None) => format!("A record of {client}"),
+        }
+    }
+
+    /// Returns the first sentence and the explanation for one of [`Case::absent_records`].
+    pub(super) fn explain_absent(&self, id: SendId) -> (String, Explanation) {
+        (format!("{} is lost.", self.label(id)), self.explain_gone(id, "it"))
+    }
+
+    /// Explains a confirmed record that is not in the log. `noun` names the record.
+    pub(crate) fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
+        if let Some(explanation) = self.explain_reused_sequence(id, noun) {
+            return explanation;
+        }
+        let attempt = self.attempt(id);
+        let Attempt { act, broker, partition, acks, .. } = attempt;
+        let who = self.who(act.run);
+        let Some(ack) = acknowledgement(id, attempt) else {
+            let at = self.time(act.at);
+            return Mistake::WeakAcks.because(format!(
+                "{who} sent {noun} to broker-{broker} at {at} with acks=0, and {partition} does not have it."
+            ));
+        };
+        let (acks_text, offset) = (if *acks == 1 { "acks=1" } else { "acks=all" }, ack.offset);
+        let facts = format!(
+            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.{}",
+            self.cluster.format_time(ack.at),
+            self.cluster.cause_of_loss(&ack)
+        );
+        let record = AckedRecord { offset, writer: who, acks: *acks, acknowledged: ack.at };
+        let exemption = self
+            .cluster
+            .lost_write(partition, record, act.at.time)
+            .or_else(|| self.ended_by_late_request(attempt));
+
+        // `acks=1` is the program's choice, and no excuse for its delivery.
+        if exemption.as_ref().is_some_and(|exemption| exemption.kind == ExemptionKind::AcksOne) {
+            return Mistake::WeakAcks.because(facts);
+        }
+        Mistake::Cluster.because(format!("{facts} The cluster has lost it, not {who}.")).allowed_by(exemption)
+    }
+
+    /// Returns the exemption for a record whose transaction an earlier transaction's EndTxn may have ended.
+    pub(crate) fn ended_by_late_request(&self, attempt: &Attempt) -> Option<Exemption> {
+        let earlier = self.journal.output.unanswered_end_before(attempt.transaction?)?;
+        Some(ExemptionKind::SharedTransactionEpoch.because(format!(
+            "An EndTxn request for the transaction that began at {} got no response. The record's transaction has the same epoch, so that request can end it.",
+            self.time(earlier.began.at)
+        )))
+    }
+}
