@@ -140,6 +140,7 @@ fn watch(
             let Some(index) = verdicts.indexes.get(process) else { return };
             let effects = verdicts.programs.on_event(*index, process, at, kind);
             effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
+            effects.refusals.into_iter().for_each(|refusal| checkers.on_program_refusal(refusal));
             for (partition, ack) in effects.acks {
                 checkers.on_acknowledged(event.proc, &partition, ack);
             }

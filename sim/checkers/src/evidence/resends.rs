@@ -1,7 +1,7 @@
 //! Messages that were sent or consumed more than once: the evidence for duplicates and for positions that jump.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use client::ResetReason;
@@ -39,6 +39,9 @@ pub struct Reset {
     pub at: SimTime,
 }
 
+/// The times in which the batches were first sent that a leader could not recognize, and the reason.
+type UnrecognizedBatches = (RangeInclusive<SimTime>, Exemption);
+
 /// The time from which a group consumes records again, and the reason.
 type Reread = (Moment, Exemption);
 
@@ -51,6 +54,8 @@ pub struct Resends {
     /// a wrong order but no duplicate.
     split: SortedMap<u32, Bits>,
     unrecognized: Vec<Unrecognized>,
+    /// The same for programs, whose messages have no numbers. By partition and producer id.
+    unrecognized_batches: BTreeMap<(PartitionIndex, i64), Vec<UnrecognizedBatches>>,
     /// The offsets that were acknowledged to commands, as ends by partition and start.
     by_command: BTreeMap<(PartitionIndex, i64), i64>,
     /// Topics to which a command sent records without learning their offsets.
@@ -117,6 +122,26 @@ impl Resends {
                 && known.until.follows(message)
         };
         self.unrecognized.iter().rfind(covers).map(|known| &known.exemption)
+    }
+
+    /// Records that a leader could not recognize the batches that a program first sent in a period.
+    pub(crate) fn add_unrecognized_batches(
+        &mut self,
+        producer: (PartitionIndex, i64),
+        sent: RangeInclusive<SimTime>,
+        exemption: Exemption,
+    ) {
+        self.unrecognized_batches.entry(producer).or_default().push((sent, exemption));
+    }
+
+    /// Returns why a leader did not recognize the retry of a program's batch that was first `sent` at that time.
+    pub(crate) fn unrecognized_batch(
+        &self,
+        producer: (PartitionIndex, i64),
+        sent: SimTime,
+    ) -> Option<&Exemption> {
+        let known = self.unrecognized_batches.get(&producer)?;
+        known.iter().rfind(|(period, _)| period.contains(&sent)).map(|(_, exemption)| exemption)
     }
 
     /// Records the offsets at which a command's records were acknowledged.

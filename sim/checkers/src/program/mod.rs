@@ -70,7 +70,7 @@ pub use crate::mistake::Mistake;
 use case::Case;
 pub use case::ProgramFinding;
 pub use catch_up::{DownBroker, Ending, Situation, Wait};
-pub use journal::{Effects, GroupRead, Write, traffic};
+pub use journal::{Effects, GroupRead, Refusal, Write, traffic};
 use journal::{Journal, Shared};
 pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
@@ -462,7 +462,15 @@ impl Programs {
                     u64::from(matches!(retry, Misplaced::Repeated(_)));
 
                 let producer_id = attempt.sequence.map(|(producer_id, ..)| producer_id);
-                judge(case.retry_finding(retry), &attempt.partition, Sighting::Retry { writer, producer_id });
+                judge(
+                    case.retry_finding(retry),
+                    &attempt.partition,
+                    Sighting::Retry {
+                        writer,
+                        producer_id,
+                        first_sent: case.journal.output.first_sent(attempt),
+                    },
+                );
             }
         }
         reads::for_each_anomaly(cases, &mut |it| judge(it.finding, &it.record.partition, it.sighting));

@@ -77,13 +77,16 @@ impl<'a> Case<'a> {
                 _ => None,
             });
             let found: Vec<(SendId, i64)> = found.collect();
-            // With another sequence number, the record was sent as a new one. Kafka allows that copy, and a program's
-            // guarantee decides on it. An outside client may have none.
+            // With another sequence number, the application may have sent the record as a new one. A program's guarantee
+            // decides on that copy, unless a refusal has made the library renumber it. An outside client may have none.
             let is_retry = |pair: &&[(SendId, i64)]| {
                 let (first, again) = (self.attempt(pair[0].0), self.attempt(pair[1].0));
-                let is_reported =
-                    first.sequence == again.sequence || self.names.ids().is_some() && !first.restamps;
-                pair[0].1 != pair[1].1 && is_reported
+                let is_renumbered =
+                    || self.refused_retries(pair[0].0, pair[1].0).any(|(retry, _)| retry.is_resent);
+                pair[0].1 != pair[1].1
+                    && (first.sequence == again.sequence
+                        || self.names.ids().is_some() && !first.restamps
+                        || is_renumbered())
             };
             misplaced.extend(
                 found.windows(2).filter(is_retry).map(|pair| Misplaced::Repeated([pair[0], pair[1]])),
@@ -174,8 +177,8 @@ impl<'a> Case<'a> {
             return Mistake::RetryWithoutIdempotence.because(facts);
         }
 
-        match self.refused_retry(first, again) {
-            Some((broker, at)) => Mistake::RetryRefused.because(format!(
+        match self.refused_retries(first, again).next() {
+            Some((Attempt { broker, .. }, at)) => Mistake::RetryRefused.because(format!(
                 "{facts} The client library had begun a new producer epoch, after broker-{broker} refused a retry with OUT_OF_ORDER_SEQUENCE_NUMBER at {}.",
                 self.time(at)
             )),
@@ -183,34 +186,27 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Returns the broker and the time of an OUT_OF_ORDER_SEQUENCE_NUMBER that made the library send the record again.
-    /// After that error, an idempotent producer sends all its unacknowledged batches in a new epoch.
-    fn refused_retry(&self, first: SendId, again: SendId) -> Option<(i32, Stamp)> {
-        let one = self.attempt(first);
-        let other = self.attempt(again);
-        let (producer_id, epoch, base_sequence) = one.sequence?;
-        let (new_id, new_epoch, _) = other.sequence?;
-
-        let is_new_epoch = new_id == producer_id && new_epoch > epoch;
+    /// Returns the attempts whose OUT_OF_ORDER_SEQUENCE_NUMBER made the library send the record again, each with the time
+    /// of that error. After it, an idempotent producer sends all its unacknowledged batches in a new epoch.
+    fn refused_retries(&self, first: SendId, again: SendId) -> impl Iterator<Item = (&'a Attempt, Stamp)> {
+        let (one, other) = (self.attempt(first), self.attempt(again));
+        let is_new_epoch = (one.sequence.zip(other.sequence))
+            .is_some_and(|((id, epoch, _), (new_id, new_epoch, _))| new_id == id && new_epoch > epoch);
         // A new timestamp shows a new send by the application, but only if the library is known to keep timestamps.
         let is_same_record = self.record(first).fingerprint == self.record(again).fingerprint
             && (one.restamps || self.record(first).create_time == self.record(again).create_time);
-        if !is_new_epoch || !is_same_record {
-            return None;
-        }
+        let attempts = if is_new_epoch && is_same_record { &self.journal.output.attempts[..] } else { &[] };
 
         // The leader may rightly refuse a later batch, which follows a gap.
-        let is_not_later = |(id, its_epoch, its_base): (i64, i16, i32)| {
-            (id, its_epoch) == (producer_id, epoch) && its_base <= base_sequence
+        let is_not_later = |attempt: &Attempt| {
+            (attempt.sequence.zip(one.sequence))
+                .is_some_and(|((id, epoch, base), own)| (id, epoch) == (own.0, own.1) && base <= own.2)
         };
-        let is_retry = |attempt: &&Attempt| {
-            attempt.partition == one.partition
-                && attempt.act.at > one.act.at
-                && attempt.sequence.is_some_and(is_not_later)
-        };
-        self.journal.output.attempts.iter().filter(is_retry).find_map(|retry| {
-            let refused = retry.refused_as_out_of_order().filter(|at| *at < other.act.at)?;
-            Some((retry.broker, refused))
+        let retries = attempts.iter().filter(move |attempt| {
+            attempt.partition == one.partition && attempt.act.at > one.act.at && is_not_later(attempt)
+        });
+        retries.filter_map(|retry| {
+            Some((retry, retry.refused_as_out_of_order().filter(|at| *at < other.act.at)?))
         })
     }
 }

@@ -9,6 +9,7 @@ pub enum Sighting<'a> {
         writer: &'a str,
         /// `None` without idempotence.
         producer_id: Option<i64>,
+        first_sent: SimTime,
     },
     /// An offset has held two records.
     ReusedOffset {

@@ -8,8 +8,10 @@ use world::ProcId;
 
 use super::{Checkers, ClientInfo};
 use crate::evidence::Exemption;
+use crate::evidence::clock::Moment;
 use crate::evidence::resends::{Reset, Unrecognized};
 use crate::history::Message;
+use crate::program::Refusal;
 use crate::{Detail, ExemptionKind, Subject, Violation};
 
 /// Returns the first message of a batch.
@@ -34,34 +36,52 @@ impl Checkers {
         }
         let first = first_message(producer, records);
         let at = self.history.partition(&partition.topic, partition.partition);
-        let clock = &self.replicas.clock;
+        let is_own = |producer_id| self.producer_ids.get(&producer_id) == Some(&producer);
+        for (until, exemption) in self.causes_of_refusal(partition, is_own, |moment| moment.follows(first)) {
+            self.resends.add_unrecognized(Unrecognized { partition: at, first, until, exemption });
+        }
+    }
+
+    /// Records that a program's retry got OUT_OF_ORDER_SEQUENCE_NUMBER.
+    pub fn on_program_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        let causes =
+            self.causes_of_refusal(&partition, |id| id == producer_id, |moment| moment.at >= first_sent);
+        for (until, exemption) in causes {
+            self.resends.add_unrecognized_batches((at, producer_id), first_sent..=until.at, exemption);
+        }
+    }
+
+    /// Returns why the leader may have forgotten a batch whose retry it has just refused. Each cause also applies to the
+    /// later messages up to its moment. `is_own` takes a producer id, and `existed` says whether the batch did by then.
+    fn causes_of_refusal(
+        &self,
+        partition: &TopicPartition,
+        is_own: impl Fn(i64) -> bool,
+        existed: impl Fn(&Moment) -> bool,
+    ) -> Vec<(Moment, Exemption)> {
+        let (clock, mut causes) = (&self.replicas.clock, Vec::new());
+
         // A restarted broker knows only the last batch of each producer (`scenarios/anomalies/A52.json`).
         let state = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
         let restarted = state.and_then(|state| state.evidence.as_ref()?.restarted_leader.clone());
-        if let Some((broker, until)) = restarted.filter(|(_, closed)| closed.follows(first)) {
+        if let Some((broker, until)) = restarted.filter(|(_, closed)| existed(closed)) {
             let exemption = ExemptionKind::LastBatchOnly.because(format!(
                 "The batch was unacknowledged when broker-{broker} went down at {}. After its restart it led the partition, and the retry got OUT_OF_ORDER_SEQUENCE_NUMBER at {}.",
                 clock.format(until.at),
                 clock.format(clock.now)
             ));
-            self.resends.add_unrecognized(Unrecognized { partition: at, first, until, exemption });
+            causes.push((until, exemption));
         }
+
         let leader =
             self.replicas.leader_and_committed_end(&partition.topic, partition.partition).map(|(id, _)| id);
         let expiry = self.expiries.of_partition(partition).find(|expiry| {
-            Some(expiry.broker) == leader
-                && self.producer_ids.get(&expiry.producer_id) == Some(&producer)
-                && expiry.moment.follows(first)
+            Some(expiry.broker) == leader && is_own(expiry.producer_id) && existed(&expiry.moment)
         });
-        if let Some(expiry) = expiry {
-            let exemption = self.view(&partition.topic, partition.partition).producer_expired(expiry);
-            self.resends.add_unrecognized(Unrecognized {
-                partition: at,
-                first,
-                until: clock.moment(),
-                exemption,
-            });
-        }
+        let view = self.view(&partition.topic, partition.partition);
+        causes.extend(expiry.map(|expiry| (clock.moment(), view.producer_expired(expiry))));
+        causes
     }
 
     /// Records that a leader appended a batch out of sequence, because the producer's state had expired.

@@ -183,8 +183,17 @@ pub struct Effects {
     pub writes: Vec<Write>,
     /// The batches that `acked` counts.
     pub acks: Vec<(TopicPartition, crate::ledger::Ack)>,
+    pub refusals: Vec<Refusal>,
     pub reads: Vec<GroupRead>,
     pub traffic: Vec<Traffic>,
+}
+
+/// A retry of an idempotent producer that got OUT_OF_ORDER_SEQUENCE_NUMBER.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    pub partition: TopicPartition,
+    pub producer_id: i64,
+    pub first_sent: SimTime,
 }
 
 /// Offsets that a program has fetched for a group. An empty range is the position in a request.

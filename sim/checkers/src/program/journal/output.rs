@@ -10,9 +10,10 @@ use wire::batch::Batch;
 use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, TopicPartition};
+use world::SimTime;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Tally, Write, quotation};
+use super::{Act, Answer, MAX_REPEATS, Refusal, RunId, Shared, Stamp, Tally, Write, quotation};
 use crate::history::Message;
 use crate::ledger::Ack;
 use crate::program::contents;
@@ -389,12 +390,31 @@ impl Output {
             if error.is_error() && error != ErrorCode::DUPLICATE_SEQUENCE_NUMBER {
                 self.attempts[index].answer = Answer::Error { at, error };
                 shared.effects.error = Some(error);
+                shared.effects.refusals.extend(self.refusal(&self.attempts[index]));
                 continue;
             }
             self.attempts[index].answer =
                 Answer::Acked { at, offset: if error.is_none() { *offset } else { -1 } };
             self.confirm(shared, index);
         }
+    }
+
+    fn refusal(&self, attempt: &Attempt) -> Option<Refusal> {
+        attempt.refused_as_out_of_order().filter(|_| attempt.is_resent)?;
+        let (producer_id, ..) = attempt.sequence?;
+        Some(Refusal {
+            partition: attempt.partition.clone(),
+            producer_id,
+            first_sent: self.first_sent(attempt),
+        })
+    }
+
+    /// Returns the time of the first attempt with the sequence number of this one.
+    pub(crate) fn first_sent(&self, attempt: &Attempt) -> SimTime {
+        let is_same =
+            |other: &&Attempt| other.sequence == attempt.sequence && other.partition == attempt.partition;
+        let first = attempt.is_resent.then(|| self.attempts.iter().find(is_same)).flatten();
+        first.unwrap_or(attempt).act.at.time
     }
 
     /// Counts the records of an attempt as durable, if they now are.

@@ -569,7 +569,12 @@ fn a_copy_after_a_refused_retry_is_told_from_one_that_the_application_sent() {
         let script =
             format!("library librdkafka; fetch 0 2; send 0 written; {between}; send 0; send 1; commit 2");
         for verdict in verdicts("exactly", &script) {
-            let [finding] = &verdict.findings[..] else { panic!("{script}: {:?}", verdict.findings) };
+            let [finding, others @ ..] = &verdict.findings[..] else { panic!("{script}") };
+            // Only the library's own copy is a retry, and nothing in this cluster explains the refusal.
+            let others = Vec::from_iter(others.iter().map(|it| (it.violation.checker.name(), &it.exemption)));
+            let duplicate = (expected == Mistake::RetryRefused).then_some(("duplicate", &None));
+            assert_eq!(others, duplicate.as_slice(), "{script}");
+
             let Detail::Program { mistake, .. } = finding.violation.detail else { panic!("{finding:?}") };
             // The program has promised one result, and a setting of its own would have kept that promise.
             assert_eq!((mistake, &finding.exemption), (expected, &None), "{script}");

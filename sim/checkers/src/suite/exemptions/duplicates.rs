@@ -4,6 +4,7 @@
 //! A duplicate in a source topic is also copied, so all topics upstream count.
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
+use world::SimTime;
 
 use super::PartitionView;
 use crate::evidence::Exemption;
@@ -37,6 +38,14 @@ impl PartitionView<'_> {
             })
             .or_else(|| route().find_map(|topic| checkers.copied_again(topic, message)))
             .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Exempts the second copy of a batch that a program's idempotent producer first `sent` at that time.
+    pub(super) fn batch_written_again(self, producer_id: i64, sent: SimTime) -> Option<Exemption> {
+        let refused = self.checkers.resends.unrecognized_batch((self.index()?, producer_id), sent);
+        (refused.cloned())
+            .or_else(|| self.forgotten_producer(producer_id))
+            .or_else(|| self.committed_loss(|dropped| dropped.until.at >= sent))
     }
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice, with the same sequence number.

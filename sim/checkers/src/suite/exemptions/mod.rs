@@ -135,10 +135,12 @@ impl<'a> PartitionView<'a> {
     pub(super) fn sighting(self, sighting: Sighting<'_>) -> Option<Exemption> {
         let lost = |offset| self.committed_record_lost(offset, SimTime::ZERO);
         match sighting {
-            Sighting::Retry { writer, producer_id: None } => Some(
+            Sighting::Retry { writer, producer_id: None, .. } => Some(
                 ExemptionKind::NotIdempotent.because(format!("{writer} retried it without idempotence.")),
             ),
-            Sighting::Retry { producer_id: Some(producer_id), .. } => self.forgotten_producer(producer_id),
+            Sighting::Retry { producer_id: Some(producer_id), first_sent, .. } => {
+                self.batch_written_again(producer_id, first_sent)
+            }
             Sighting::ReusedOffset { offset, records } => records.iter().find_map(|record| match record {
                 Some(record) => self.acked_record_gone(*record, SimTime::ZERO),
                 None => lost(offset),
