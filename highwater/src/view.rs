@@ -41,7 +41,7 @@ pub struct GroupView {
     pub state: String,
     /// The number of members.
     pub members: usize,
-    /// The records between the committed offsets and the high watermarks, if all their leaders are running.
+    /// The records between the committed offsets and the high watermarks. It is never `None`.
     pub lag: Option<i64>,
 }
 
@@ -76,7 +76,7 @@ impl ClusterView<'_> {
     pub fn group(&self, name: &str) -> Option<GroupView> {
         let group =
             self.0.group(name).ok().filter(|group| group.state != "Dead" || !group.committed.is_empty())?;
-        Some(GroupView { state: group.state, members: group.members, lag: group.lag })
+        Some(GroupView { state: group.state, members: group.members, lag: Some(group.lag) })
     }
 
     /// Returns the counts of a client so far, or `None` if the scenario has no client with this name.

@@ -83,7 +83,7 @@ pub struct Unread {
 pub enum UnreadReason {
     /// They are in the log, and the reader has moved past them.
     Skipped,
-    /// They are in the log, below the first position that the group ever had.
+    /// They come before the offset at which the group began to read.
     BeforeStart,
     /// Retention removed them.
     Expired,

@@ -291,16 +291,14 @@ pub struct GroupReport {
     pub rebalances: u64,
     /// Committed offsets by partition.
     pub committed: BTreeMap<String, i64>,
-    /// Records between the committed offsets and the high watermarks; `None` if a partition's leader is
-    /// unavailable.
-    pub lag: Option<i64>,
+    /// Records between the committed offsets and the high watermarks.
+    pub lag: i64,
     /// Records processed.
     pub processed: u64,
     /// Records processed more than once.
     pub reprocessed: u64,
-    /// Records below the committed offsets that the group should have processed but did not; `None` if a
-    /// partition's leader is unavailable.
-    pub missed: Option<u64>,
+    /// Records that the group will never process, except those that were deleted on purpose.
+    pub missed: u64,
 }
 
 /// A line of the timeline.

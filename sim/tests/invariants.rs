@@ -76,7 +76,6 @@ fn an_invariant_without_any_measurement_fails_the_run() {
         json!({ "never": { "event": "SegmentRolled" } }),
         json!({ "never": { "node": 101, "state": "fenced" } }),
         json!({ "never": { "topic": "orders", "leader": 101 } }),
-        json!({ "always": { "topic": "orders", "isr_size": 7 }, "grace": "1m" }),
         json!({ "always": { "client": "late", "failed": 0 } }),
     ] {
         let report = run(json!({
@@ -168,14 +167,124 @@ fn an_invariant_that_cannot_mean_anything_is_refused() {
 }
 
 #[test]
-fn an_invariant_has_not_held_if_the_run_ends_too_early() {
-    for last in [json!({ "kill": 2 }), json!({ "expect": { "client": "shop", "acked": 0 } })] {
+fn an_invariant_has_not_held_if_a_step_fails() {
+    let report = run(json!({
+        "invariants": [{ "always": { "node": 2, "state": "running" }, "grace": "1m" }],
+        "steps": [{ "wait": "1s" }, { "expect": { "client": "shop", "acked": 0 } }, { "wait": "1s" }],
+    }));
+    assert!(matches!(report.invariants[0].outcome, InvariantOutcome::Undecided { .. }));
+}
+
+#[test]
+fn the_run_goes_on_until_each_open_grace_is_decided() {
+    let report = run(json!({
+        "invariants": [
+            { "always": { "node": 2, "state": "running" }, "grace": "15s" },
+            { "always": { "topic": "orders", "isr": { "lacks": [2] } }, "grace": "14s" },
+            { "always": { "topic": "orders", "isr_size": 2 } },
+        ],
+        "steps": [{ "wait": "1s" }, { "kill": 2 }, { "wait": "1s" }],
+        "finally": { "restore": true },
+    }));
+
+    // The restoration has not mended the first. The ISR shrinks after the steps, which ends only the second breach.
+    assert_eq!(broken(&report, 0), (1.0, 16.0));
+    let mended = &report.invariants[1];
+    assert!(mended.outcome == InvariantOutcome::Held && mended.longest_breach_seconds > 2.0, "{mended:?}");
+    assert_eq!(report.invariants[2].outcome, InvariantOutcome::Held);
+}
+
+#[test]
+fn a_time_without_a_measurement_counts_against_a_grace() {
+    let invariant =
+        |grace| json!({ "always": { "topic": "orders", "log_end": { "at_most": 900 } }, "grace": grace });
+    let report = run(json!({
+        "invariants": [invariant("2s"), invariant("20s")],
+        "steps": [{ "wait": "1s" }, { "kill": 1 }],
+    }));
+    assert_eq!(broken(&report, 0), (1.0, 3.0));
+    assert_eq!(report.invariants[1].outcome, InvariantOutcome::Held);
+}
+
+#[test]
+fn the_extremes_are_those_of_the_whole_run() {
+    let report = run(json!({
+        "invariants": [
+            { "always": { "client": "shop", "longest_outage": "1500ms" } },
+            { "always": { "topic": "orders", "log_end": { "at_most": 2 } } },
+        ],
+        "steps": [{ "wait": "1s" }, { "pause": 1 }, { "wait": "4s" }, { "resume": 1 }, { "wait": "1s" }],
+    }));
+
+    let [outage, log_end] = [0, 1].map(|index| report.invariants[index].closest[0].value);
+    assert!(broken(&report, 0).1 < 3.0 && broken(&report, 1).1 < 1.0);
+    assert_eq!(outage, (report.outages[0].seconds() * 1e3).round());
+    assert!(outage > 3_500.0 && log_end >= 29.0, "{outage}, {log_end}");
+}
+
+fn member(keys: Value) -> Value {
+    let mut consumer =
+        json!({ "topics": ["orders"], "group": "g", "config": { "auto.offset.reset": "earliest" } });
+    consumer.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    json!({ "consumer": consumer })
+}
+
+#[test]
+fn a_group_has_a_lag_without_its_coordinator_and_its_leader() {
+    let copier = json!({ "transactional": {
+        "from": "orders", "to": "copies", "group": "g", "transaction_size": 1, "config": { "auto.offset.reset": "earliest" },
+    } });
+    for app in [member(json!({ "commit": "after" })), copier] {
         let report = run(json!({
-            "invariants": [{ "always": { "node": 2, "state": "running" }, "grace": "1m" }],
-            "steps": [{ "wait": "1s" }, last, { "wait": "1s" }],
+            "cluster": { "config": { "transaction.state.log.replication.factor": 2 } },
+            "topics": [{ "name": "orders", "assignment": [[1]] }, { "name": "copies", "assignment": [[1]] }],
+            "clients": { "app": app },
+            "steps": [
+                { "wait": "6s" }, { "pause": "shop" }, { "expect": { "group": "g", "lag": 0 }, "within": "2s" },
+                { "kill": "app" }, { "kill": "shop" },
+                { "command": "kafka-console-producer --bootstrap-server broker-1:9092 --topic orders", "stdin": "a\nb\nc\n" },
+                { "expect": { "group": "g", "lag": 3 }, "within": "2s" },
+                { "kill": "brokers" },
+                { "expect": { "group": "g", "lag": 3, "missed": 0, "reprocessed": 0 }, "for": "1s" },
+            ],
         }));
-        assert!(matches!(report.invariants[0].outcome, InvariantOutcome::Undecided { .. }), "{last}");
+        assert!(report.steps.iter().all(|step| step.held != Some(false)), "{app}: {:?}", report.reason);
+        assert_eq!(report.steps.last().unwrap().held, Some(true));
     }
+}
+
+#[test]
+fn a_message_is_missed_only_when_the_member_that_holds_it_ends() {
+    let report = run(json!({
+        "clients": { "app": member(json!({ "commit": "before", "processing": "300ms" })) },
+        "invariants": [{ "always": { "group": "g", "missed": 0 } }],
+        "steps": [
+            { "wait": "1s" }, { "link": { "from": "brokers", "to": "app", "latency": "200ms" } },
+            { "wait": "14s" }, { "kill": "app" }, { "kill": "brokers" }, { "wait": "1s" },
+            { "expect": { "group": "g", "missed": { "at_least": 1 } } },
+        ],
+    }));
+    // The count is taken at most ten times a second.
+    assert!((15.0..15.2).contains(&broken(&report, 0).1), "{:?}", report.invariants);
+    assert_eq!(report.steps.last().unwrap().held, Some(true), "{:?}", report.reason);
+}
+
+#[test]
+fn a_crashed_member_is_an_outage_of_its_group_only_without_a_successor() {
+    let config = json!({ "auto.offset.reset": "earliest", "group.instance.id": "pod" });
+    let longest = |last: Value| {
+        let report = run(json!({
+            "clients": {
+                "old": member(json!({ "config": config })),
+                "new": member(json!({ "config": config, "start": "later" })),
+            },
+            "invariants": [{ "always": { "group": "g", "longest_outage": "1m" } }],
+            "steps": [{ "wait": "4s" }, { "start": "new" }, { "wait": "5s" }, last, { "wait": "6s" }],
+        }));
+        report.invariants[0].closest[0].value
+    };
+    assert_eq!(longest(json!({ "wait": "1ms" })), 0.0);
+    assert!((5_700.0..6_500.0).contains(&longest(json!({ "stop": "new" }))));
 }
 
 #[test]

@@ -143,6 +143,15 @@ impl<'a> RealEnvironment<'a> {
                 observer.add_entry(now, "cluster", format!("broker-{id} fenced"), Tone::Bad);
             }
         }
+        for (partition, offsets) in &next.offsets {
+            observer.checkers.on_polled_offsets(partition, offsets.log_start..offsets.high_watermark);
+        }
+        for (name, group) in &next.groups {
+            if let Ok(group) = group {
+                observer.checkers.replace_commits(name, &group.committed);
+            }
+        }
+
         let Some(log_starts) = &mut self.log_starts else { return };
         for (partition, offsets) in &next.offsets {
             let previous = log_starts.insert(partition.clone(), offsets.log_start).unwrap_or(0);

@@ -70,8 +70,7 @@ impl View for RealView<'_> {
     }
 
     fn account(&self, group: &str) -> sim::runner::GroupAccount {
-        let committed = self.env.snapshot.group(group).map(|known| &known.committed);
-        self.runner.group_account(self.env, group, committed)
+        self.runner.group_account(self.env, group, self.committed_offsets(group))
     }
 
     fn quorum(&self) -> QuorumView {

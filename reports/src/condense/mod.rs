@@ -138,14 +138,12 @@ pub(crate) fn groups<'a, 'r>(
     all: &'a [(&'r String, &'r GroupReport)],
     named: &BTreeSet<&str>,
 ) -> Selection<'a, (&'r String, &'r GroupReport)> {
-    let classes =
-        ["that missed records", "with lag", "that processed records again", "with unknown lag", "up to date"];
+    let classes = ["that missed records", "with lag", "that processed records again", "up to date"];
     let class_of = |(_, group): &(&String, &GroupReport)| match group {
-        GroupReport { missed: Some(1..), .. } => 0,
-        GroupReport { lag: Some(1..), .. } => 1,
+        GroupReport { missed: 1.., .. } => 0,
+        GroupReport { lag: 1.., .. } => 1,
         GroupReport { reprocessed: 1.., .. } => 2,
-        GroupReport { lag: None, .. } => 3,
-        _ => 4,
+        _ => 3,
     };
     select(all, MAX_ITEMS, "groups", &classes, class_of, |(name, _)| named.contains(name.as_str()))
 }

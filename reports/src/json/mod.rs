@@ -242,10 +242,10 @@ struct Group<'a> {
     members: u64,
     rebalances: u64,
     committed: &'a BTreeMap<String, i64>,
-    lag: Option<i64>,
+    lag: i64,
     processed: u64,
     reprocessed: u64,
-    missed: Option<u64>,
+    missed: u64,
 }
 
 #[derive(Serialize)]

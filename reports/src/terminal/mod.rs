@@ -368,10 +368,10 @@ fn groups(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
             g.state.clone(),
             g.members.to_string(),
             g.rebalances.to_string(),
-            g.lag.map_or("-".to_owned(), |lag| lag.to_string()),
+            g.lag.to_string(),
             g.processed.to_string(),
             g.reprocessed.to_string(),
-            g.missed.map_or("-".to_owned(), |missed| missed.to_string()),
+            g.missed.to_string(),
         ]
     }));
     table(page, &rows, &[false, false, true, true, true, true, true, true], selection.omitted);

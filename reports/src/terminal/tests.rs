@@ -81,7 +81,7 @@ pub(super) fn report() -> RunReport {
                 state: "CompletingRebalance".into(),
                 members: 2,
                 committed: [("purchases-0".to_owned(), 7)].into(),
-                missed: Some(3),
+                missed: 3,
                 ..Default::default()
             },
         )]

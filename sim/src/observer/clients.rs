@@ -155,9 +155,18 @@ impl Clients {
         change(&mut self.clients[role.parent].stats);
     }
 
-    fn count_process_event(&mut self, ledger: &mut Ledger, at: SimTime, role: ClientRole, event: &ProcEvent) {
+    fn count_process_event(
+        &mut self,
+        judge: &mut Checkers,
+        at: SimTime,
+        role: ClientRole,
+        event: &ProcEvent,
+    ) {
         if event.ends_client() {
-            self.count_processed_until(ledger, at);
+            self.count_processed_until(&mut judge.ledger, at);
+            if let Some(group) = self.processing.group_of(role.identity.index) {
+                judge.on_member_ended(group);
+            }
             self.processing.client_exited(role.identity.index);
             self.clients[role.identity.index].owned.clear();
         }
@@ -227,6 +236,10 @@ impl Clients {
                     self.processing.start(index, partition_index, polled);
                 }
             }
+            ClientEvent::RecordsBuffered { partition, epoch, offsets } => {
+                let partition_index = judge.partition_index(&partition.topic, partition.partition);
+                self.processing.buffer(index, partition_index, *epoch, offsets.clone());
+            }
             ClientEvent::PartitionsAssigned { owned, .. } => {
                 let indexes = owned.iter().map(|p| judge.partition_index(&p.topic, p.partition)).collect();
                 self.clients[index].owned = indexes;
@@ -236,6 +249,9 @@ impl Clients {
                 for p in partitions {
                     let partition_index = judge.partition_index(&p.topic, p.partition);
                     self.clients[index].owned.remove(&partition_index);
+                    if role.identity.transactional {
+                        self.processing.drop_buffered(index, partition_index);
+                    }
                 }
             }
             _ => {}
@@ -254,7 +270,7 @@ impl Subscriber for Counter<'_> {
         let Role::Client(client) = event.process.role else { return };
         match &event.sim_event.kind {
             SimEventKind::Proc(change) => {
-                self.clients.count_process_event(&mut self.judge.ledger, event.sim_event.at, client, change)
+                self.clients.count_process_event(self.judge, event.sim_event.at, client, change)
             }
             // The error ends one task, and the mirror's process goes on without it.
             SimEventKind::Client(ClientEvent::Mirror(mirror)) => {

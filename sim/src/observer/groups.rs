@@ -52,6 +52,8 @@ struct Worker {
     group: Option<Arc<str>>,
     processed: Processed,
     pending: VecDeque<PendingRecords>,
+    /// The records that it has polled ahead of their processing. Those that it has processed since are not taken out.
+    buffered: SortedMap<PartitionIndex, Records>,
 }
 
 impl Processed {
@@ -102,6 +104,10 @@ impl Processing {
         self.workers.entry(client_index).or_default().group = group.map(Arc::from);
     }
 
+    pub(super) fn group_of(&self, client_index: usize) -> Option<&Arc<str>> {
+        self.workers.get(&client_index)?.group.as_ref()
+    }
+
     pub fn group(&self, group: &str) -> Processed {
         self.members(group).fold(Processed::default(), |sum, member| Processed {
             records: sum.records + member.processed.records,
@@ -109,9 +115,12 @@ impl Processing {
         })
     }
 
-    /// Returns the records of a partition that members of a group have polled, and have yet to finish.
-    pub(crate) fn in_process(&self, group: &str, at: PartitionIndex) -> Records {
+    /// Returns the records of a partition that live members of a group hold. Some may be processed already.
+    pub(crate) fn held(&self, group: &str, at: PartitionIndex) -> Records {
         let mut records = Records::default();
+        for buffered in self.members(group).filter_map(|member| member.buffered.get(&at)) {
+            records.insert_all(buffered);
+        }
         for pending in self.members(group).flat_map(|member| &member.pending).filter(|it| it.partition == at)
         {
             for_each_range(&pending.records[pending.done..], |offsets| {
@@ -131,6 +140,22 @@ impl Processing {
 
     fn members(&self, group: &str) -> impl Iterator<Item = &Worker> {
         self.workers.values().filter(move |worker| worker.group.as_deref() == Some(group))
+    }
+
+    /// Notes records that a process holds until a commit has ended, or until a transaction takes them.
+    pub(crate) fn buffer(
+        &mut self,
+        client_index: usize,
+        at: PartitionIndex,
+        epoch: TopicEpoch,
+        offsets: Range<i64>,
+    ) {
+        self.workers.get_or_default(client_index).buffered.get_or_default(at).insert(epoch, offsets);
+    }
+
+    /// Discards the records of a partition that a transactional client has buffered.
+    pub(crate) fn drop_buffered(&mut self, client_index: usize, at: PartitionIndex) {
+        self.workers.get_or_default(client_index).buffered.remove(&at);
     }
 
     /// Starts processing the result of a poll.
@@ -175,7 +200,7 @@ impl Processing {
             return;
         }
         self.due = None;
-        for (client_index, Worker { group, processed, pending }) in &mut self.workers {
+        for (client_index, Worker { group, processed, pending, .. }) in &mut self.workers {
             let mut counted = 0;
             while let Some(batch) = pending.front_mut() {
                 let first = batch.done;
@@ -215,6 +240,7 @@ impl Processing {
     pub(crate) fn client_exited(&mut self, client_index: usize) {
         if let Some(worker) = self.workers.get_mut(&client_index) {
             worker.pending.clear();
+            worker.buffered.clear();
         }
     }
 }
@@ -292,7 +318,7 @@ mod tests {
         processing.register(0, Some("billing"));
         processing.start(0, partition, &polled(1_000, 20, 0..100));
         assert_eq!([1_019, 1_020, 1_999].map(|ms| count(&mut processing, &mut ledger, ms)), [0, 1, 48]);
-        assert_eq!(processing.in_process("billing", partition).count_from(0), 51);
+        assert_eq!(processing.held("billing", partition).count_from(0), 51);
 
         processing.client_exited(0);
         assert_eq!(count(&mut processing, &mut ledger, 9_000), 0);

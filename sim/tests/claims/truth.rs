@@ -371,8 +371,7 @@ impl Truth<'_> {
                     )
                 };
                 let Some(held) = rows().map(held).sum::<Option<i64>>() else { return Some(true) };
-                let committed_lag =
-                    self.now.groups.get(&group.name).and_then(|it| it.lag).unwrap_or(i64::MAX / 2);
+                let committed_lag = self.now.groups.get(&group.name).map_or(i64::MAX / 2, |it| it.lag);
                 let members =
                     group.members.iter().filter_map(|name| self.now.clients.get(&self.client(name)?.name));
                 let in_hand: i64 = members.map(|it| (it.received - it.processed) as i64).sum();
@@ -385,7 +384,7 @@ impl Truth<'_> {
                 .is_none_or(|it| it.reprocessed as i64 == self.value(messages)),
             RepeatedAfter { members } => members.iter().all(|member| self.has_ended(member)),
             Missed { messages } => {
-                let missed = self.last.groups[&group.name].missed? as i64;
+                let missed = self.last.groups[&group.name].missed as i64;
                 self.value(messages) <= missed && self.run.value(*messages, self.run.end) == missed
             }
             MissedBecause { reason: Skipped::Dropped(member) } => {

@@ -26,7 +26,7 @@ impl Reported {
             reported.add("ledger.missed", &reader(entry), &entry["records"]);
         }
         for entry in list(&ledger["unread"]) {
-            // Both are in the log, and below the group's offset.
+            // Both are below the group's offset.
             let reason = name(&entry["reason"]).replace("before_start", "skipped");
             reported.add(&format!("ledger.unread.{reason}"), &reader(entry), &entry["records"]);
         }

@@ -201,9 +201,12 @@ impl Truth {
                 .map(|(_, at)| *at)
                 .min()
                 .is_some_and(|at| logs.left_at(record).is_none_or(|left| at <= left));
+            let mut positions = evidence.clients.positions.iter();
+            let first = positions.find(|it| is_member(&it.process) && it.partition == record.partition);
+            let is_before_start = first.is_some_and(|it| record.offset < it.offset && id < it.written);
             let reason = match record.fate {
                 Fate::Expired | Fate::Deleted | Fate::Compacted if !has_begun => continue,
-                Fate::Present if committed.is_none() || is_passed && is_leaderless(logs, record) => {
+                Fate::Present if committed.is_none() && !is_passed => {
                     doubt = Some(Doubt::NoLeader);
                     "skipped"
                 }
@@ -212,6 +215,7 @@ impl Truth {
                     "skipped"
                 }
                 Fate::Present if is_passed => "skipped",
+                Fate::Expired if is_before_start => "skipped",
                 Fate::Expired => "expired",
                 Fate::Deleted => "deleted",
                 Fate::Compacted if logs.is_cut_off(record) => {

@@ -14,7 +14,7 @@ pub const COORDINATOR: i32 = 4;
 
 const INVARIANTS: usize = 12;
 /// None of these is a multiple of a timeout or a wait, so a breach seldom ends just when its grace does.
-const GRACES_MS: [i64; 4] = [37, 430, 1_270, 2_930];
+pub const GRACES_MS: [i64; 4] = [37, 430, 1_270, 2_930];
 
 /// A scenario, and the invariants to add to it.
 pub struct Plan {

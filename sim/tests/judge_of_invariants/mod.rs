@@ -1,7 +1,8 @@
 //! A naive judge of the invariants that a scenario states.
 //!
-//! Each draw runs twice: with its invariants, and with a film instead. The judge reads only that film, and shares no code
-//! with the watcher. Both must agree on each outcome and on its moment, and the two runs must have the same digest.
+//! Each draw runs with its invariants, and with a film instead, which goes on for the longest grace. The judge reads only
+//! that film, and shares no code with the watcher. Both must agree on each outcome and on its moment. Unless the steps end
+//! within a grace, the invariants must not change the digest.
 //!
 //! `INVARIANT_DRAWS` is the number of draws, or a range such as `17..18`. The totals are printed with `--nocapture`.
 
@@ -14,10 +15,10 @@ use std::path::Path;
 
 use rayon::prelude::*;
 use reports::{InvariantKind, InvariantOutcome, InvariantStatus};
-use serde_json::Value;
+use serde_json::{Value, json};
 use sim::runner::{self, Outcome, RunOptions};
 
-use invariant::{Condition, Field, Invariant, Subject};
+use invariant::{Field, Invariant, Subject};
 use moments::Moment;
 
 const DEFAULT_DRAWS: u64 = 64;
@@ -30,65 +31,66 @@ const MAX_WORK_NANOS: i64 = NANOS_PER_MS;
 /// An outcome, and its time in nanoseconds if it has one.
 type Ruling = (InvariantStatus, Option<i64>);
 
-fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> Ruling {
+/// Returns the ruling, and whether the steps end within a grace. They end at `end`.
+fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> (Ruling, bool) {
     let partitions = match invariant.subject {
         Subject::Partition(number) => vec![number],
         Subject::Topic => moments[0].partitions.keys().copied().collect(),
         Subject::Group => vec![0],
     };
-    let first = partitions.iter().filter_map(|it| first_decision(invariant, *it, moments, end)).min();
     let is_measured =
-        |partition: &i32| moments.iter().any(|moment| holds(invariant, *partition, moment).is_some());
+        |moment: &Moment<'_>| partitions.iter().any(|it| holds(invariant, *it, moment).is_some());
+    let Some(begin) = moments.iter().position(|moment| moment.at <= end && is_measured(moment)) else {
+        return ((InvariantStatus::NeverMeasured, None), false);
+    };
 
-    let good = invariant.kind == InvariantKind::Always;
-    let results =
-        |partition: i32| moments.iter().filter_map(move |moment| holds(invariant, partition, moment));
-    let was_met = partitions.iter().any(|it| results(*it).any(|result| result == good));
-    let ends_in_breach = partitions.iter().any(|it| results(*it).next_back() == Some(!good));
-
+    let first =
+        partitions.iter().filter_map(|it| first_decision(invariant, *it, &moments[begin..], end)).min();
     let status = match (invariant.kind, first) {
-        _ if !partitions.iter().any(is_measured) => InvariantStatus::NeverMeasured,
         (InvariantKind::Sometimes, Some(_)) => InvariantStatus::Reached,
         (InvariantKind::Sometimes, None) => InvariantStatus::NotReached,
         (_, Some(_)) => InvariantStatus::Broken,
-        (_, None) if !was_met => InvariantStatus::NeverMeasured,
-        (_, None) if ends_in_breach => InvariantStatus::Undecided,
         (_, None) => InvariantStatus::Held,
     };
-    (status, first)
+
+    let last = moments.iter().rfind(|moment| moment.at <= end).unwrap();
+    let ends_in_breach = partitions.iter().any(|it| is_deciding(invariant, *it, last));
+    ((status, first), ends_in_breach && first.is_none_or(|at| at >= end))
 }
 
 /// Returns when one partition, or the group, breaks an invariant or reaches a `sometimes`.
 fn first_decision(invariant: &Invariant, partition: i32, moments: &[Moment<'_>], end: i64) -> Option<i64> {
-    let deciding = invariant.kind != InvariantKind::Always;
     let mut onset = None;
     for (index, moment) in moments.iter().enumerate() {
-        let Some(holds) = holds(invariant, partition, moment) else { continue };
-        if holds != deciding {
+        if moment.at > end && onset.is_none() {
+            break;
+        }
+        if !is_deciding(invariant, partition, moment) {
             onset = None;
             continue;
         }
 
         let Some(grace_ms) = invariant.grace_ms else { return Some(moment.at) };
         let due = *onset.get_or_insert(moment.at) + grace_ms * NANOS_PER_MS;
-        let lasts_until = moments.get(index + 1).map_or(end, |next| next.at);
-        if due < lasts_until {
-            // The grace may have run out while there was nothing to measure.
-            return Some(due.max(moment.at));
+        if moments.get(index + 1).is_none_or(|next| due < next.at) {
+            return Some(due);
         }
     }
     None
 }
 
+/// Returns whether a moment is a breach, or reaches a `sometimes`. A lack of measurements counts against a grace.
+fn is_deciding(invariant: &Invariant, partition: i32, moment: &Moment<'_>) -> bool {
+    match holds(invariant, partition, moment) {
+        Some(holds) => holds != (invariant.kind == InvariantKind::Always),
+        None => invariant.grace_ms.is_some(),
+    }
+}
+
 /// One field that fails decides a condition, even if another has no measurement.
 fn holds(invariant: &Invariant, partition: i32, moment: &Moment<'_>) -> Option<bool> {
     let results =
-        invariant.conditions.iter().map(|(field, it)| match (moment.measure(*field, partition), field, it) {
-            (Some(found), ..) => Some(it.accepts(found)),
-            (None, Field::Lag, Condition::AtMost(bound)) => (moment.known_lag()? > *bound).then_some(false),
-            (None, Field::Lag, Condition::AtLeast(bound)) => (moment.known_lag()? >= *bound).then_some(true),
-            (None, ..) => None,
-        });
+        invariant.conditions.iter().map(|(field, it)| Some(it.accepts(moment.measure(*field, partition)?)));
     let results: Vec<Option<bool>> = results.collect();
     if results.contains(&Some(false)) { Some(false) } else { (!results.contains(&None)).then_some(true) }
 }
@@ -123,19 +125,24 @@ impl Comparison {
 
 fn compare(draw: u64) -> Vec<Comparison> {
     let generator::Plan { mut document, invariants } = generator::draw(draw);
-    let filmed = run(&document, &RunOptions { film: true, ..RunOptions::of_seed(draw) });
-    let last_step = filmed.report.steps.last().unwrap();
-    assert_eq!(last_step.held, Some(true), "draw {draw}: {:?}", filmed.report.reason);
+    let plain = run(&document, &RunOptions::of_seed(draw)).report;
+    let last_step = plain.steps.last().unwrap();
+    assert_eq!(last_step.held, Some(true), "draw {draw}: {:?}", plain.reason);
     let end = nanos(last_step.at_seconds);
-    let moments = moments::moments(filmed.film.as_ref().unwrap(), end);
+
+    let overtime_ms = generator::GRACES_MS.into_iter().max().unwrap() + 1;
+    let mut prolonged = document.clone();
+    prolonged["steps"].as_array_mut().unwrap().push(json!({ "wait": format!("{overtime_ms}ms") }));
+    let filmed = run(&prolonged, &RunOptions { film: true, ..RunOptions::of_seed(draw) });
+    let moments = moments::moments(filmed.film.as_ref().unwrap(), end + overtime_ms * NANOS_PER_MS);
 
     document["invariants"] =
         invariants.iter().enumerate().map(|(index, it)| it.to_json(&index.to_string())).collect();
     let watched = run(&document, &RunOptions::of_seed(draw)).report;
-    assert_eq!(watched.digest, filmed.report.digest, "draw {draw}: {document}");
     assert_eq!(watched.invariants.len(), invariants.len());
 
     let mut comparisons = Vec::new();
+    let mut has_overtime = false;
     for (invariant, report) in invariants.into_iter().zip(&watched.invariants) {
         let at = match report.outcome {
             InvariantOutcome::Broken { at_seconds, .. } | InvariantOutcome::Reached { at_seconds } => {
@@ -143,9 +150,11 @@ fn compare(draw: u64) -> Vec<Comparison> {
             }
             _ => None,
         };
-        let judged = judge(&invariant, &moments, end);
+        let (judged, ends_within_grace) = judge(&invariant, &moments, end);
+        has_overtime |= ends_within_grace;
         comparisons.push(Comparison { draw, invariant, judged, reported: (report.status(), at) });
     }
+    assert!(has_overtime || watched.digest == plain.digest, "draw {draw}: {document}");
     if !comparisons.iter().all(Comparison::agrees) {
         println!("the scenario of draw {draw}: {document}");
     }

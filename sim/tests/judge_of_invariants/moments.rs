@@ -30,6 +30,8 @@ pub struct Partition<'a> {
     elr: &'a [i32],
     log_end: Option<i64>,
     high_watermark: Option<i64>,
+    /// The highest one that any replica has had.
+    last_high_watermark: i64,
     committed: i64,
 }
 
@@ -87,6 +89,8 @@ impl<'a> Moment<'a> {
             let index = partition.index;
             let has_happened = |row: &[i64]| row[0] <= time && row[2] == index;
             partition.committed = film.commits.iter().rfind(|row| has_happened(*row)).map_or(0, |row| row[3]);
+            let watermarks = film.watermarks.iter().filter(|row| has_happened(*row));
+            partition.last_high_watermark = watermarks.map(|row| row[3]).max().unwrap_or(0);
 
             let Some(leader) = partition.leader.filter(|leader| !self.absent.contains(leader)) else {
                 continue;
@@ -100,12 +104,6 @@ impl<'a> Moment<'a> {
             partition.high_watermark =
                 Some(film.watermarks.iter().rfind(|row| is_of_leader(*row)).map_or(0, |row| row[3]));
         }
-    }
-
-    /// Returns the group's lag in the partitions that have a running leader.
-    pub fn known_lag(&self) -> Option<i64> {
-        self.measure(Field::State, 0)?;
-        Some(self.partitions.values().filter_map(|it| Some((it.high_watermark? - it.committed).max(0))).sum())
     }
 
     /// Returns `None` if there is nothing to measure. The fields of the group ignore `partition`.
@@ -127,7 +125,8 @@ impl<'a> Moment<'a> {
             Field::Members => of_group(self.members),
             Field::Committed => of_group(all.map(|it| it.committed).sum()),
             Field::Lag => {
-                of_group(all.map(|it| Some((it.high_watermark? - it.committed).max(0))).sum::<Option<i64>>()?)
+                let lags = all.map(|it| it.high_watermark.unwrap_or(it.last_high_watermark) - it.committed);
+                self.group_state.map(|_| Measurement::Number(lags.map(|lag| lag.max(0)).sum()))
             }
         }
     }

@@ -29,7 +29,7 @@ fn step(verb: &str, target: &str) -> Value {
 
 /// Returns the account by reason, after checking that the verdict and the group agree on its sum.
 fn unread(report: &RunReport) -> Vec<(UnreadReason, u64)> {
-    assert_eq!(report.groups["g"].missed, Some(report.counts().missed));
+    assert_eq!(report.groups["g"].missed, report.counts().missed);
     report.ledger.unread.iter().map(|unread| (unread.reason, unread.records)).collect()
 }
 
@@ -92,6 +92,23 @@ fn deleted_records_are_unread_but_not_missed() {
 fn expired_records_are_missed_before_the_group_returns() {
     let report = passes(&with_reader(&[write(3), step("stop", "app"), write(4), expire()]));
     assert_eq!((report.counts().missed, unread(&report)), (4, vec![(UnreadReason::Expired, 4)]));
+}
+
+#[test]
+fn a_group_has_begun_to_read_when_its_first_member_ends() {
+    let unread_after = |steps: &[Value]| {
+        let mut document = with_reader(steps);
+        document["clients"]["app"]["consumer"]["config"] = json!({});
+        document["clients"]["app"]["consumer"]["start"] = json!("later");
+        unread(&run(&document))
+    };
+    let start = step("start", "app");
+
+    let late = unread_after(&[write(2), start.clone(), wait("5s"), write(3), expire()]);
+    assert_eq!(late, [(UnreadReason::BeforeStart, 2)]);
+
+    let steps = [write(2), start.clone(), wait("1s"), step("stop", "app"), write(3), start, wait("10s")];
+    assert_eq!(unread_after(&steps), [(UnreadReason::Skipped, 3), (UnreadReason::BeforeStart, 2)]);
 }
 
 #[test]

@@ -392,12 +392,8 @@ impl Outcomes {
         self.add_counts(Unit::Messages, &owner, &counts);
 
         let subject = |what| Section::Clients.number(Unit::Messages, format!("{what} of {owner}")).optional();
-        if let Some(lag) = lag {
-            self.add(subject("the lag"), *lag as f64);
-        }
-        if let Some(missed) = missed {
-            self.add(subject("missed messages"), *missed as f64);
-        }
+        self.add(subject("the lag"), *lag as f64);
+        self.add(subject("missed messages"), *missed as f64);
     }
 
     fn add_program(&mut self, name: &str, program: &ProgramReport) {

@@ -281,7 +281,8 @@ pub enum ClientEvent {
     // --- consumers
     /// A poll returned records.
     Polled(Polled),
-    /// A poll of a transactional client returned these records. `Polled` follows when a transaction has processed them.
+    /// A poll returned these records, and the application holds them. `Polled` follows when a transaction has processed
+    /// them, or when a consumer that commits first has committed them.
     RecordsBuffered {
         partition: TopicPartition,
         epoch: TopicEpoch,

@@ -280,7 +280,9 @@ impl ConsumerClient {
             Ok(0) => {}
             Ok(_) => {
                 self.consumer.end_poll(now);
-                if !self.commit_if(Commit::Before, State::CommittingBefore, now, out) {
+                if self.commit_if(Commit::Before, State::CommittingBefore, now, out) {
+                    self.collector.emit_buffered(out);
+                } else {
                     self.process(now, out);
                 }
             }

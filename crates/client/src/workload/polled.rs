@@ -211,6 +211,25 @@ impl Collector {
         part.epochs.push((part.records.len() as u32, epoch));
     }
 
+    /// Emits the events for records that the application holds, and does not process yet.
+    pub fn emit_buffered(&self, out: &mut Outputs) {
+        for Part { partition, records, epochs, .. } in &self.parts {
+            let mut rest = &records[..];
+            let ends = epochs.iter().skip(1).map(|(first, _)| *first as usize).chain([records.len()]);
+            for ((first, epoch), end) in epochs.iter().zip(ends) {
+                let of_epoch =
+                    rest.split_off(..end - *first as usize).expect("the epochs divide the records");
+                for run in of_epoch.chunk_by(|one, next| one.offset + 1 == next.offset) {
+                    out.event(|| ClientEvent::RecordsBuffered {
+                        partition: partition.clone(),
+                        epoch: *epoch,
+                        offsets: run[0].offset..run[0].offset + run.len() as i64,
+                    });
+                }
+            }
+        }
+    }
+
     /// Emits the events of the poll. Returns the time at which the application has processed all its records.
     pub fn emit(&mut self, now: Instant, per_record: Nanos, out: &mut Outputs) -> Instant {
         self.polls += 1;

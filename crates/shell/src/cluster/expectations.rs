@@ -109,8 +109,8 @@ fn group(view: &SimView<'_>, name: &str) -> Option<Value> {
     }
 
     let mut expect = json!({ "group": name, "members": known.members });
-    if let Some(lag) = known.lag.filter(|_| has_lag) {
-        expect["lag"] = lag.into();
+    if has_lag {
+        expect["lag"] = known.lag.into();
     }
     Some(expect)
 }

@@ -94,7 +94,7 @@ fn cluster_status(lab: &Lab, view: &SimView<'_>) -> String {
     text.push_str(&mirror_line);
     for group in lab.groups() {
         if let Ok(known) = view.group(&group) {
-            let lag = known.lag.map_or("?".to_owned(), |lag| lag.to_string());
+            let lag = known.lag;
             let group = cluster.qualify(&group);
             let _ = writeln!(text, "group {group}: {}, {} members, lag {lag}", known.state, known.members);
         }

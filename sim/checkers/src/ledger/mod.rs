@@ -140,6 +140,10 @@ pub(crate) struct Book {
 pub(crate) struct PresentTopic {
     /// Only on real nodes.
     pub leader: Option<KnownLeader>,
+    /// On real nodes: from the log start offset to the high watermark, when a leader was last polled.
+    pub polled: Range<i64>,
+    /// The last offset that each group is known to have committed.
+    pub committed: SortedMap<Arc<str>, i64>,
     /// The highest log start offset of any replica, and what has moved it there.
     pub removal: Option<(i64, Removal)>,
     /// The log start offset of each broker, and what has moved it there.
@@ -245,6 +249,8 @@ pub struct Ledger {
     pub(crate) uncommitted: SortedMap<ProcId, Vec<(TopicPartition, Ack)>>,
     /// The groups of commands that consume.
     pub(crate) groups: SortedMap<ProcId, Arc<str>>,
+    /// The groups that have lost a member before they had any position, with the high watermarks of that moment.
+    pub(crate) interrupted_starts: SortedMap<Arc<str>, SortedMap<PartitionIndex, i64>>,
     /// The losses that are no findings yet.
     pub(crate) unreported: Vec<(PartitionIndex, Loss)>,
     /// The losses that are findings, although their records have come back since.
@@ -356,6 +362,16 @@ impl Ledger {
         offsets: Range<i64>,
     ) -> u64 {
         self.book_mut(at).readers.processed(group, epoch, offsets)
+    }
+
+    /// Records that one of the scenario's consumers has a position.
+    pub(crate) fn positioned(&mut self, at: PartitionIndex, group: &Arc<str>, position: i64) {
+        let interrupted = self.interrupted_starts.get(group).map(|ends| ends.get(&at).copied().unwrap_or(0));
+        let readers = &mut self.book_mut(at).readers;
+        if let Some(end) = interrupted {
+            readers.open(group, end.min(position));
+        }
+        readers.positioned(group, position);
     }
 
     /// Returns whether anybody needs the [`LogChange`]s of a partition.

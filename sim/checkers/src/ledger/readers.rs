@@ -26,12 +26,14 @@ pub struct Reader {
     read_by_others_below: i64,
     /// True if one of the scenario's own consumers has had a position.
     has_own_members: bool,
-    /// The first position that any member had.
+    /// The offset at which the group began to read: its first position, unless a member had ended before that.
     start: i64,
     /// The last position that was set for one of the scenario's own consumers, unless a commit has moved the group back.
     resumed_at: i64,
     /// The records that retention has removed unread. A member that had fetched them takes them out again.
     pub(crate) expired: Records,
+    /// Like `expired`, for the records below `start`. A topic that is created again moves `start`, so they are kept apart.
+    expired_before_start: Records,
     /// Like `expired`, for the deletion of records or of the topic.
     pub(crate) deleted: Records,
 }
@@ -46,7 +48,7 @@ pub enum LogChange {
 }
 
 /// Numbers of records, by the reason why a group will never process them.
-pub type UnreadCounts = [(UnreadReason, u64); 2];
+pub type UnreadCounts = Vec<(UnreadReason, u64)>;
 
 impl Readers {
     pub fn get(&self, group: &str) -> Option<&Reader> {
@@ -63,7 +65,7 @@ impl Readers {
 
     /// Returns the account of a group, and opens it at `position` if it is new.
     #[inline]
-    fn open(&mut self, group: &Arc<str>, position: i64) -> &mut Reader {
+    pub(super) fn open(&mut self, group: &Arc<str>, position: i64) -> &mut Reader {
         if !self.0.contains_key(group) {
             self.0.insert(group.clone(), Reader { start: position, ..Reader::default() });
         }
@@ -124,10 +126,15 @@ impl Readers {
 }
 
 impl Reader {
+    /// Returns the account of a group that has never had a position in a partition, and so has not begun to read it.
+    pub fn never_positioned() -> Reader {
+        Reader { start: i64::MAX, ..Reader::default() }
+    }
+
     /// Records that records were processed. Returns the number of repeats.
     #[inline]
     pub(crate) fn process(&mut self, epoch: TopicEpoch, offsets: Range<i64>) -> u64 {
-        if !self.expired.is_empty() || !self.deleted.is_empty() {
+        if !self.expired.is_empty() || !self.expired_before_start.is_empty() || !self.deleted.is_empty() {
             self.forget_removal(epoch, offsets.clone());
         }
         self.processed.insert(epoch, offsets)
@@ -142,13 +149,20 @@ impl Reader {
         }
         // A record is counted once, for the reason that took it first.
         unread.remove_all(&self.expired);
+        unread.remove_all(&self.expired_before_start);
         unread.remove_all(&self.deleted);
 
         match change {
-            LogChange::Expired(_) => self.expired.insert_all(&unread),
+            LogChange::Expired(_) => {
+                for (epoch, offsets) in unread.iter() {
+                    self.expired_before_start.extend(epoch, offsets.within(0..self.start));
+                    self.expired.extend(epoch, offsets.within(self.start..i64::MAX));
+                }
+            }
             LogChange::Deleted(_) => self.deleted.insert_all(&unread),
             LogChange::NotMissed(_) => {
                 self.expired.remove_all(records);
+                self.expired_before_start.remove_all(records);
                 self.deleted.remove_all(records);
             }
         }
@@ -174,22 +188,27 @@ impl Reader {
             before_start += unread.count_within(0..self.start);
             skipped += unread.count_within(self.start..i64::MAX);
         }
-        [(UnreadReason::BeforeStart, before_start), (UnreadReason::Skipped, skipped)]
+        vec![(UnreadReason::BeforeStart, before_start), (UnreadReason::Skipped, skipped)]
     }
 
-    /// Counts the records from the offset `from` on that were removed unread, except those that a member is processing.
-    pub fn removed(&self, from: i64, in_process: &Records) -> UnreadCounts {
+    /// Counts the records from the offset `from` on that were removed unread, except those that a member holds.
+    pub fn removed(&self, from: i64, held: &Records) -> UnreadCounts {
         let count = |removed: &Records| {
             let mut removed = removed.clone();
-            removed.remove_all(in_process);
+            removed.remove_all(held);
             removed.count_from(from)
         };
-        [(UnreadReason::Expired, count(&self.expired)), (UnreadReason::Deleted, count(&self.deleted))]
+        vec![
+            (UnreadReason::Expired, count(&self.expired)),
+            (UnreadReason::BeforeStart, count(&self.expired_before_start)),
+            (UnreadReason::Deleted, count(&self.deleted)),
+        ]
     }
 
     #[inline(never)]
     fn forget_removal(&mut self, epoch: TopicEpoch, offsets: Range<i64>) {
         self.expired.remove(epoch, offsets.clone());
+        self.expired_before_start.remove(epoch, offsets.clone());
         self.deleted.remove(epoch, offsets);
     }
 }
@@ -224,6 +243,17 @@ mod tests {
 
         readers.apply(&LogChange::NotMissed(Records::of(FIRST, 20..60)));
         assert_eq!([expired(&readers, "slow"), expired(&readers, "program")], [5, 0]);
+    }
+
+    #[test]
+    fn what_expires_below_the_first_position_is_from_before_the_start() {
+        let mut readers = Readers::default();
+        readers.positioned(&"late".into(), 30);
+        readers.apply(&LogChange::Expired(Records::of(FIRST, 0..40)));
+        readers.truncated(0);
+
+        let removed = readers.get("late").unwrap().removed(0, &Records::default());
+        assert_eq!(removed[..2], [(UnreadReason::Expired, 10), (UnreadReason::BeforeStart, 30)]);
     }
 
     #[test]

@@ -108,6 +108,10 @@ impl Checkers {
             ClientEvent::PartitionsLost { group, partitions } => {
                 self.groups.on_lost(client.index, group, partitions);
             }
+            // The commits of real nodes are no events of the run.
+            ClientEvent::OffsetsCommitted { group, offsets } if self.real_nodes.is_some() => {
+                self.note_commits(group, offsets);
+            }
             ClientEvent::CommitUnanswered { group, offsets } => {
                 self.groups.on_commit_unacknowledged(client.index, group, offsets)
             }
@@ -159,6 +163,9 @@ impl Checkers {
         if fate == Fate::Committed {
             let consumed = self.consumed_in_present_topics(&polls, offsets);
             self.groups.transaction_committed(index, offsets, &consumed);
+            if let Some(group) = self.groups.group_of(index).cloned() {
+                self.note_commits(&group, &consumed);
+            }
         }
         self.transactions.ended(index, fate);
         self.positions.transaction_ended(index, fate == Fate::Committed);

@@ -136,6 +136,7 @@ impl Checkers {
         if !self.unchecked {
             self.check(nodes, id, event);
         }
+        self.follow_commits(nodes, id, event);
         match event {
             Event::ConfigChanged { resource, name, value } => {
                 let target = match resource {

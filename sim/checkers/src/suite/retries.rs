@@ -121,9 +121,12 @@ impl Checkers {
     pub(super) fn position_reset(&mut self, client: ClientInfo, partition: &TopicPartition, reset: Reset) {
         let at = self.history.partition(&partition.topic, partition.partition);
         if let Some(group) = self.groups.group_of(client.index) {
-            self.ledger.book_mut(at).readers.positioned(group, reset.to);
+            self.ledger.positioned(at, group, reset.to);
         }
         if reset.reason == ResetReason::Committed {
+            if let Some(group) = self.groups.group_of(client.index).cloned() {
+                self.note_commits(&group, &[(partition.clone(), reset.to)]);
+            }
             self.groups.resumed(client.index, partition, reset.to);
         }
         if matches!(reset.reason, ResetReason::Start | ResetReason::Committed) {

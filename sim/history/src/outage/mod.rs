@@ -84,6 +84,8 @@ struct Watched {
     commits: Option<Box<Interval>>,
     /// Open from a fatal error to the next start.
     crash: Option<Box<Interval>>,
+    /// The longest time for which a crash has left messages of its group without any member.
+    longest_abandonment: Nanos,
 }
 
 impl Outages {
@@ -192,6 +194,9 @@ impl Outages {
     ) {
         self.watch_messages(proc, name);
         let detector = &mut self.detector;
+        if matches!(event, ProcEvent::Started { .. }) {
+            detector.note_abandonments(at);
+        }
         detector.readers.on_lifecycle(at, proc, cluster, event);
         let found = detector.clients.binary_search_by_key(&proc, |client| client.proc);
         match (event, found) {
@@ -212,6 +217,7 @@ impl Outages {
                     call: BlockingCall::default(),
                     commits: None,
                     crash: None,
+                    longest_abandonment: Nanos::ZERO,
                 };
                 detector.clients.insert(index, client);
                 self.next_sample = Some(at);
@@ -253,20 +259,27 @@ impl Outages {
     }
 
     /// Returns the duration in seconds of the longest outage that `selects` accepts by its process and its group.
+    ///
+    /// A crash is an outage of its process. The group has one only while the messages of that process are left to no other
+    /// member: a zombie that its successor has fenced holds nothing up.
     pub fn longest(&self, now: SimTime, selects: impl Fn(&str, Option<&str>) -> bool) -> f64 {
         let open = self.open_outages(now);
-        let selected = self
-            .detector
-            .log
-            .iter()
-            .chain(&open)
-            .filter(|outage| selects(&outage.client, outage.group.as_deref()));
+        let selected = self.detector.log.iter().chain(&open).filter(|outage| {
+            selects(&outage.client, outage.group.as_deref().filter(|_| outage.kind != OutageKind::Crashed))
+        });
         let is_selected = |subject: &interval::Subject| selects(&subject.client, subject.group.as_deref());
         let writers =
             self.detector.writers.iter().filter(|writer| writer.subject.as_ref().is_some_and(is_selected));
         let of_writers =
             writers.map(|writer| interval::seconds(SimTime(writer.longest(now, self.may_open()).0)));
-        selected.map(OutageReport::seconds).chain(of_writers).fold(0.0, f64::max)
+
+        let Detector { clients, readers, .. } = &self.detector;
+        let of_crashes = clients.iter().filter_map(|client| {
+            let longest = client.longest_abandonment(readers, now);
+            (longest >= MIN_OUTAGE && is_selected(&client.subject(readers)))
+                .then(|| interval::seconds(SimTime(longest.0)))
+        });
+        selected.map(OutageReport::seconds).chain(of_writers).chain(of_crashes).fold(0.0, f64::max)
     }
 }
 
@@ -274,6 +287,13 @@ impl Watched {
     fn subject(&self, readers: &Readers) -> interval::Subject {
         let group = readers.group_name(self.proc);
         interval::Subject { client: self.name.to_string(), group }
+    }
+
+    /// Returns the field of this name, with the wait that is going on.
+    fn longest_abandonment(&self, readers: &Readers, now: SimTime) -> Nanos {
+        let since =
+            self.crash.as_ref().and_then(|crash| Some(readers.abandoned_since(self.proc)?.max(crash.from)));
+        since.map_or(Nanos::ZERO, |since| now.since(since)).max(self.longest_abandonment)
     }
 
     fn sample_commits(&mut self, diagnosis: &Diagnosis<'_>, pace: interval::Pace) {
@@ -286,6 +306,13 @@ impl Watched {
 }
 
 impl Detector {
+    /// Keeps the waits that crashes have caused so far, before a new process can end them.
+    fn note_abandonments(&mut self, now: SimTime) {
+        for client in self.clients.iter_mut().filter(|client| client.crash.is_some()) {
+            client.longest_abandonment = client.longest_abandonment(&self.readers, now);
+        }
+    }
+
     fn end_commit_failures(&mut self, index: usize, ended: bool) {
         let client = &mut self.clients[index];
         if let Some(commits) = client.commits.take() {

@@ -155,7 +155,7 @@ impl LivenessPhase {
         self.extended_groups.push(group.to_owned());
         self.waived.extend(LivenessExemption::CommitRetried.kind());
         let bounds = LivenessBounds::of(view.runner);
-        let lag = view.group(group).ok().and_then(|group| group.lag).unwrap_or(0);
+        let lag = view.group(group).map_or(0, |group| group.lag);
         bounds.for_rebalance(group).0 + bounds.for_lag(group, lag).0
     }
 
@@ -293,7 +293,7 @@ impl LivenessPhase {
         for group in exemptions::groups(view) {
             let subject = Subject::Lag(group.clone());
             if exemptions::find_in_advance(&subject, view).is_none() {
-                let lag = view.group(&group).ok().and_then(|group| group.lag).unwrap_or(0);
+                let lag = view.group(&group).map_or(0, |group| group.lag);
                 let read =
                     json!({ "group": group, "lag": { "at_most": exemptions::allowed_lag(&group, view) } });
                 self.expect(read, bounds.for_lag(&group, lag), subject);

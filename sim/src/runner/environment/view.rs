@@ -152,8 +152,7 @@ impl View for SimView<'_> {
     }
 
     fn account(&self, group: &str) -> crate::runner::GroupAccount {
-        let committed = self.group_view(group).map(|view| view.committed);
-        self.runner.group_account(self.world, group, committed.as_ref())
+        self.runner.group_account(self.world, group, self.committed_offsets(group))
     }
 
     fn quorum(&self) -> QuorumView {

@@ -27,10 +27,10 @@ use super::{RunFailure, ScenarioRunner};
 impl ScenarioRunner {
     /// Ends the run after its last step.
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        self.end_invariants_on_states(env)?;
         self.observer.outages.finish_steps(env.now());
         self.end_intercepts(env)?;
         env.deliver_events(self);
-        self.end_invariants_on_states(env.probe());
         self.observer.timeline.begin_closing();
         let drained = self.drain(env).await;
         self.select(ClusterId::FIRST);

@@ -1,4 +1,6 @@
 //! Sums up what a group will never process. The verdict and the expectation `missed` both take their numbers from here.
+//!
+//! A message is waiting, held by a live member, processed, or gone for good. Only the last state counts here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,18 +21,16 @@ use crate::runner::steps::evaluate::View;
 pub struct GroupAccount {
     /// The numbers of records, by topic and reason.
     pub unread: BTreeMap<(String, UnreadReason), u64>,
-    /// False if skipped records may be left out, because the coordinator or a leader is not running.
-    pub is_complete: bool,
 }
 
 /// The accounts of the groups of one cluster, by name.
 pub(super) type GroupAccounts = BTreeMap<String, GroupAccount>;
 
 impl GroupAccount {
-    /// Returns the number of missed records, if it is known.
-    pub fn missed(&self) -> Option<u64> {
+    /// Returns the number of missed records.
+    pub fn missed(&self) -> u64 {
         let missed = self.unread.iter().filter(|((_, reason), _)| reason.is_missed_by_group());
-        self.is_complete.then(|| missed.map(|(_, records)| records).sum())
+        missed.map(|(_, records)| records).sum()
     }
 
     fn add(&mut self, topic: &str, counts: UnreadCounts) {
@@ -62,55 +62,50 @@ impl ScenarioRunner {
             own.into_iter().map(|group| (group.clone(), view.account(group))).collect();
         // Programs and commands do not show what they skip, so their committed offsets are not needed.
         for group in self.observer.checkers.ledger.groups() {
-            accounts.entry(group.to_owned()).or_insert_with(|| self.group_account(probe, group, None));
+            accounts
+                .entry(group.to_owned())
+                .or_insert_with(|| self.group_account(probe, group, SortedMap::new()));
         }
         accounts
     }
 
-    /// Returns the account of a group of the selected cluster. `committed` is `None` without a coordinator.
+    /// Returns the account of a group of the selected cluster.
     pub fn group_account(
         &self,
         probe: &impl ClusterProbe,
         group: &str,
-        committed: Option<&SortedMap<TopicPartition, i64>>,
+        committed: SortedMap<TopicPartition, i64>,
     ) -> GroupAccount {
         let checkers = &self.observer.checkers;
-        let mut account = GroupAccount { unread: BTreeMap::new(), is_complete: committed.is_some() };
+        let mut account = GroupAccount::default();
 
         // A group passes records by a commit, or by a position that `auto.offset.reset` gives it.
-        let mut passed = committed.cloned().unwrap_or_default();
+        let mut passed = committed;
         for (at, reader) in checkers.ledger.partitions_of(group) {
             let partition = checkers.partition_of(at);
-            let in_process = self.observer.clients.processing.in_process(group, at);
-            account
-                .add(&partition.topic, reader.removed(self.first_offset_for(group, &partition), &in_process));
-            if committed.is_some() {
-                let end = passed.get_or_default(partition);
-                *end = reader.resumed_at().max(*end);
-            }
+            let held = self.observer.clients.processing.held(group, at);
+            account.add(&partition.topic, reader.removed(self.first_offset_for(group, &partition), &held));
+            let end = passed.get_or_default(partition);
+            *end = reader.resumed_at().max(*end);
         }
 
         for (partition, offset) in &passed {
-            match self.skipped_records(probe, group, partition, *offset) {
-                Some(counts) => account.add(&partition.topic, counts),
-                None => account.is_complete = false,
-            }
+            account.add(&partition.topic, self.skipped_records(probe, group, partition, *offset));
         }
         account
     }
 
-    /// Counts the records below the offset `end` that a group has not processed. Returns `None` if the partition has
-    /// no running leader.
+    /// Counts the records below the offset `end` that a group has not processed, and that no live member holds.
     fn skipped_records(
         &self,
         probe: &impl ClusterProbe,
         group: &str,
         partition: &TopicPartition,
         end: i64,
-    ) -> Option<UnreadCounts> {
+    ) -> UnreadCounts {
         let checkers = &self.observer.checkers;
         let at = checkers.find(&partition.topic, partition.partition);
-        let never_positioned = Reader::default();
+        let never_positioned = Reader::never_positioned();
         let reader = at.and_then(|at| checkers.ledger.reader(at, group)).unwrap_or(&never_positioned);
         // A late commit can give a group an offset in a deleted topic.
         let exists = self
@@ -119,16 +114,18 @@ impl ScenarioRunner {
             .partitions
             .contains_key(&(partition.topic.to_string(), partition.partition));
         if end <= 0 || !exists || at.is_some_and(|at| self.has_read_all(reader, at, end)) {
-            return Some(reader.skipped(&Records::default()));
+            return UnreadCounts::new();
         }
 
-        let log = probe.log_content(self, &partition.topic, partition.partition)?;
         let bounds = self.first_offset_for(group, partition)..end;
-        let mut passed = log.records(checkers.topic_id_of(partition), bounds);
+        let mut passed = match probe.log_content(self, &partition.topic, partition.partition) {
+            Some(log) => log.records(checkers.topic_id_of(partition), bounds),
+            None => at.map_or_else(Records::default, |at| checkers.unread_without_leader(at, reader, bounds)),
+        };
         if let Some(at) = at {
-            passed.remove_all(&self.observer.clients.processing.in_process(group, at));
+            passed.remove_all(&self.observer.clients.processing.held(group, at));
         }
-        Some(reader.skipped(&passed))
+        reader.skipped(&passed)
     }
 
     /// Returns whether a group has read every offset of the leader's log below `end`, which saves reading that log.

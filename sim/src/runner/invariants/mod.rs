@@ -1,20 +1,21 @@
 //! Watches the invariants that a scenario or a caller of the library states.
 //!
 //! They are examined after each step of the world and of the scenario. This never stops the world at another moment,
-//! so a run has the same digest with and without them. A broken invariant becomes a finding, and the run goes on.
+//! so a run has the same digest with and without them, unless its steps end within a grace. A broken invariant becomes a
+//! finding, and the run goes on.
 
 mod closure;
 mod outputs;
 mod stated;
 
-use reports::{InvariantKind, InvariantOutcome, InvariantReport};
+use reports::{InvariantKind, InvariantOutcome, InvariantReport, Tone};
 use scenario::Invariant;
 use scenario::condition::Input;
-use world::World;
+use world::{SimTime, World};
 
-use super::ScenarioRunner;
 use super::environment::{ClusterProbe, ConditionInputs, Environment};
 use super::steps::evaluate::inputs_of;
+use super::{RunFailure, ScenarioRunner};
 pub use closure::CustomInvariant;
 use closure::WatchedClosure;
 use stated::{Look, WatchedInvariant};
@@ -31,6 +32,11 @@ pub(super) struct Invariants {
 impl Invariants {
     pub fn add_closures(&mut self, closures: &[CustomInvariant]) {
         self.closures.extend(closures.iter().cloned().map(WatchedClosure::new));
+    }
+
+    /// Returns the time after which all open breaches are decided, if there is any.
+    fn undecided_until(&self) -> Option<u64> {
+        self.stated.iter().filter_map(WatchedInvariant::undecided_until).max()
     }
 }
 
@@ -117,14 +123,25 @@ impl ScenarioRunner {
     }
 
     /// Ends the invariants that the closing of the run would break, such as one on a rate or on the members of a group.
-    pub(super) fn end_invariants_on_states(&mut self, probe: &impl ClusterProbe) {
-        self.examine_invariants(probe);
-        self.for_each_invariant(
-            |it| !it.outlasts_steps(),
-            |it, runner| it.examine(runner, probe, Look::Last),
-        );
+    /// If a breach is still within its grace, the run goes on until that is decided.
+    pub(super) fn end_invariants_on_states<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        if self.invariants.is_active {
+            env.deliver_events(self);
+        }
+        self.examine_invariants(env.probe());
+        self.for_each_invariant(|_| true, |it, runner| it.end_steps(runner, env.probe()));
         self.invariants.closures.iter_mut().for_each(WatchedClosure::end);
         self.invariants.have_steps_ended = true;
+
+        let Some(until) = self.invariants.undecided_until() else { return Ok(()) };
+        let text = "the steps have ended within the grace of an invariant, so the run goes on".to_owned();
+        self.observer.add_entry(env.now(), "invariants", text, Tone::Bad);
+
+        // A breach may last exactly as long as its grace.
+        let deadline = SimTime(until.saturating_add(1));
+        let is_decided =
+            |runner: &ScenarioRunner, _: &E::Probe| runner.invariants.undecided_until().is_none();
+        self.advance(env, deadline, &ConditionInputs::default(), is_decided).map(drop)
     }
 
     /// Ends all invariants, once the ledgers are closed.

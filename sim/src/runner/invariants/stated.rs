@@ -1,11 +1,10 @@
 //! Follows one invariant of a scenario file through a run. Times are in nanoseconds.
 //!
-//! A **breach** is a time in which one member, such as a partition, does not do as the invariant says. It begins and
-//! ends with a measurement. A time without one does not end it, or else this would pass with a grace of 30 s:
+//! A **breach** is a time in which one member, such as a partition, does not do as the invariant says. With a grace, a
+//! time without a measurement is a breach too. Otherwise a group whose coordinator is gone would keep all its members.
 //!
-//! 1. A group is too far behind for 20 s.
-//! 2. Its coordinator is down for 10 s.
-//! 3. The group is still too far behind, for another 20 s.
+//! Each breach is decided. If one is open when the steps end, the run goes on in **overtime** until that breach or its
+//! grace is over. Only the first breach that outlasts its grace is reported, but the extremes are those of the whole run.
 
 use std::collections::BTreeMap;
 
@@ -30,9 +29,7 @@ pub(super) struct WatchedInvariant {
     pub cluster: ClusterId,
     watch: Watch,
     outcome: InvariantOutcome,
-    is_watched: bool,
-    /// True once a member has done as the invariant says.
-    was_met: bool,
+    attention: Attention,
     /// The start of each open breach.
     breaches: BTreeMap<Member, u64>,
     longest_breach: u64,
@@ -44,6 +41,17 @@ pub(super) struct WatchedInvariant {
     gap_since: Option<u64>,
     unmeasured: u64,
     unmeasured_reason: Option<String>,
+}
+
+/// How closely an invariant is watched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attention {
+    Full,
+    /// The steps have ended, and no further breach begins.
+    Overtime,
+    /// It is broken, and its figures only grow, so the last look finds their extremes.
+    LastLookOnly,
+    Ended,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,8 +70,7 @@ impl WatchedInvariant {
             next_window: condition.depends_on(Input::Time).then_some(next_tick(runner.observer.origin.0)),
             watch: Watch::new(condition, Purpose::Invariant),
             outcome: InvariantOutcome::NeverMeasured { reason: String::new() },
-            is_watched: true,
-            was_met: false,
+            attention: Attention::Full,
             breaches: BTreeMap::new(),
             longest_breach: 0,
             deadline: None,
@@ -78,28 +85,58 @@ impl WatchedInvariant {
     }
 
     pub fn is_watched(&self) -> bool {
-        self.is_watched
+        self.attention != Attention::Ended
+    }
+
+    #[inline]
+    fn is_followed(&self) -> bool {
+        matches!(self.attention, Attention::Full | Attention::Overtime)
+    }
+
+    #[inline]
+    fn is_broken(&self) -> bool {
+        matches!(self.outcome, InvariantOutcome::Broken { .. })
+    }
+
+    fn only_grows(&self) -> bool {
+        self.condition().checks.iter().all(|check| check.field.only_grows)
+    }
+
+    /// Returns the time after which all open breaches are decided, if the outcome depends on any.
+    pub fn undecided_until(&self) -> Option<u64> {
+        let since = self.breaches.values().max().filter(|_| self.is_followed() && !self.is_broken())?;
+        Some(since.saturating_add(self.grace()))
+    }
+
+    /// Handles the end of the steps.
+    pub fn end_steps(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe) {
+        if self.outlasts_steps() {
+            return;
+        }
+        self.measure(runner, probe, Look::Last);
+        match self.undecided_until() {
+            Some(_) => self.attention = Attention::Overtime,
+            None => self.conclude(runner, probe),
+        }
     }
 
     /// Returns true if it is only about events and counts, to which the last phase can add. The events of groups are
     /// left out, since that phase makes all members leave.
-    pub fn outlasts_steps(&self) -> bool {
+    fn outlasts_steps(&self) -> bool {
         let is_of_group = |(atom, _): &(&Test, bool)| matches!(atom, Test::Event(kind, _) if kind.source == EventSource::GroupCoordinator);
-        let condition = self.condition();
-        condition.checks.iter().all(|check| check.field.only_grows)
-            && !condition.atoms().iter().any(is_of_group)
+        self.only_grows() && !self.condition().atoms().iter().any(is_of_group)
     }
 
     #[inline]
     pub fn is_stale(&self, runner: &ScenarioRunner, now: u64) -> bool {
-        self.is_watched && self.watch.is_stale(runner, now)
+        self.is_followed() && self.watch.is_stale(runner, now)
     }
 
     /// Returns true if a window or a grace has ended since the previous step of the world.
     #[inline]
     pub fn is_behind(&self, now: u64) -> bool {
-        let has_expired = self.deadline.as_ref().is_some_and(|(at, _)| *at < now);
-        self.is_watched && (has_expired || self.next_window.is_some_and(|at| at < now))
+        let has_expired = self.deadline.as_ref().is_some_and(|(at, _)| *at < now) && !self.is_broken();
+        self.is_followed() && (has_expired || self.next_window.is_some_and(|at| at < now))
     }
 
     /// Judges the time since the previous step of the world, in which only the clock has changed.
@@ -107,7 +144,7 @@ impl WatchedInvariant {
         let now = probe.now().0;
         while let Some(at) = self.next_window.filter(|at| *at < now) {
             self.break_if_expired(runner, probe, at);
-            if !self.is_watched {
+            if !self.is_followed() {
                 return;
             }
             self.next_window = Some(next_tick(at));
@@ -119,32 +156,37 @@ impl WatchedInvariant {
     }
 
     pub fn examine(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, look: Look) {
+        self.measure(runner, probe, look);
+        if look == Look::Last {
+            self.conclude(runner, probe);
+        }
+    }
+
+    fn measure(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, look: Look) {
         let now = probe.now().0;
         self.next_window = self.next_window.map(|_| next_tick(now));
         if self.watch.refresh(runner, probe, look == Look::Last) {
             self.judge(runner, probe, now);
         }
         self.break_if_expired(runner, probe, now);
+    }
 
-        if look == Look::Last && self.is_watched {
-            if matches!(self.outcome, InvariantOutcome::NeverMeasured { .. }) {
-                let reason = self.why_unmeasured(&probe.view(runner), now);
-                self.outcome = InvariantOutcome::NeverMeasured { reason };
-            } else if let Some(since) = self.breaches.values().min() {
-                let since = runner.observer.seconds(SimTime(*since));
-                let reason = format!(
-                    "the steps ended within the grace of a breach that began at {since:.1} s; add a wait"
-                );
-                // An invariant that has spent its whole time in its grace has checked nothing.
-                self.outcome = match self.was_met {
-                    true => InvariantOutcome::Undecided { reason },
-                    false => InvariantOutcome::NeverMeasured {
-                        reason: format!("it held at no moment, and {reason}"),
-                    },
-                };
-            }
-            self.end(now);
+    /// Ends the watch after the last measurement.
+    fn conclude(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe) {
+        if !self.is_watched() {
+            return;
         }
+
+        let now = probe.now().0;
+        if matches!(self.outcome, InvariantOutcome::NeverMeasured { .. }) {
+            let reason = self.why_unmeasured(&probe.view(runner), now);
+            self.outcome = InvariantOutcome::NeverMeasured { reason };
+        } else if let Some(since) = self.breaches.values().min().filter(|_| !self.is_broken()) {
+            let since = runner.observer.seconds(SimTime(*since));
+            let reason = format!("the run ended within the grace of a breach that began at {since:.1} s");
+            self.outcome = InvariantOutcome::Undecided { reason };
+        }
+        self.end(now);
     }
 
     /// Returns the result of the condition that the invariant looks for: a breach, or what `sometimes` has to reach.
@@ -184,12 +226,14 @@ impl WatchedInvariant {
             return;
         }
 
-        self.was_met |= self.has_member_with(self.sought().negated());
         self.update_breaches(now);
-        // The grace may be none, or have ended while nothing was measured.
-        let has_no_grace = self.grace() == 0;
-        if let Some((_, member)) = self.deadline.take_if(|(at, _)| has_no_grace || *at < now) {
+        if self.grace() == 0
+            && let Some((_, member)) = self.deadline.clone().filter(|_| !self.is_broken())
+        {
             self.report_broken(runner, probe, &member, now);
+        }
+        if self.attention == Attention::Overtime && self.breaches.is_empty() {
+            self.end(now);
         }
     }
 
@@ -207,21 +251,21 @@ impl WatchedInvariant {
         }
 
         for (member, truth) in self.watch.members() {
-            if *truth == sought {
-                let since = ended.remove(member).unwrap_or(now);
-                self.breaches.insert(member.clone(), since);
-                let deadline = since.saturating_add(grace);
-                if self.deadline.as_ref().is_none_or(|(earliest, _)| deadline < *earliest) {
-                    self.deadline = Some((deadline, member.clone()));
-                }
-            } else if *truth == Truth::Unmeasured {
-                self.breaches.extend(ended.remove_entry(member));
+            let is_in_breach = *truth == sought || *truth == Truth::Unmeasured && grace > 0;
+            let since = ended.remove(member).or((self.attention != Attention::Overtime).then_some(now));
+            let Some(since) = since.filter(|_| is_in_breach) else { continue };
+
+            self.breaches.insert(member.clone(), since);
+            let deadline = since.saturating_add(grace);
+            if self.deadline.as_ref().is_none_or(|(earliest, _)| deadline < *earliest) {
+                self.deadline = Some((deadline, member.clone()));
             }
         }
     }
 
     fn break_if_expired(&mut self, runner: &mut ScenarioRunner, probe: &impl ClusterProbe, now: u64) {
-        if let Some((at, member)) = self.deadline.take_if(|(at, _)| *at < now) {
+        let expired = self.deadline.as_ref().filter(|(at, _)| *at < now && !self.is_broken());
+        if let Some((at, member)) = expired.cloned() {
             self.report_broken(runner, probe, &member, at);
         }
     }
@@ -234,13 +278,14 @@ impl WatchedInvariant {
         member: &Member,
         at: u64,
     ) {
-        assert!(self.is_watched, "an invariant breaks once");
+        assert!(self.is_watched() && !self.is_broken(), "an invariant breaks once");
         let since = self.breaches[member];
-        self.longest_breach = self.longest_breach.max(at - since);
 
         let (truth, mut found) = self.describe(&probe.view(runner), member, at);
-        // The grace has ended between two steps of the world, and the second has changed the node.
-        if truth != self.sought() {
+        if truth == Truth::Unmeasured {
+            found = format!("nothing to measure ({found})");
+        } else if truth != self.sought() {
+            // The grace has ended between two steps of the world, and the second has changed the node.
             found = format!("{found} only at {:.3} s", runner.observer.seconds(probe.now()));
         }
         let awaited = self.awaited(&probe.view(runner), member);
@@ -261,7 +306,12 @@ impl WatchedInvariant {
 
         let at_seconds = runner.observer.seconds(SimTime(at));
         self.outcome = InvariantOutcome::Broken { at_seconds, since_seconds, found, causes };
-        self.end(at);
+        if self.attention == Attention::Overtime {
+            self.end(at);
+        } else if self.only_grows() && self.grace() == 0 {
+            self.close_gap(at);
+            self.attention = Attention::LastLookOnly;
+        }
     }
 
     /// Returns the states for lack of which a member is in breach.
@@ -308,7 +358,7 @@ impl WatchedInvariant {
             self.longest_breach = self.longest_breach.max(now - self.breaches[&member]);
         }
         self.close_gap(now);
-        self.is_watched = false;
+        self.attention = Attention::Ended;
     }
 
     pub fn report(&self, observer: &Observer) -> InvariantReport {

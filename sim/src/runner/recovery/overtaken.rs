@@ -50,5 +50,5 @@ impl LateReaders {
 }
 
 fn standing(group: &str, view: &SimView<'_>) -> Option<(i32, u64)> {
-    Some((view.group_view(group)?.generation, view.account(group).missed()?))
+    Some((view.group_view(group)?.generation, view.account(group).missed()))
 }

@@ -3,9 +3,11 @@
 //! This file follows acknowledgements, `takeovers` the records that leaders drop, and `removals` retention and deletions.
 //! `settle` compares what is still open with the logs, and `earlier` keeps what only a log shows before that log is
 //! destroyed. `real_nodes` does without drops, and `damaged_start` follows what a flipped log start offset hides.
+//! `progress` follows how far the groups have come.
 
 mod damaged_start;
 mod earlier;
+mod progress;
 mod real_nodes;
 mod removals;
 mod settle;

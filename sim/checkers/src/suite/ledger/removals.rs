@@ -237,10 +237,24 @@ impl Checkers {
     /// Returns the newest leader's records at these offsets, except markers and aborted records. Notes those whose
     /// transaction is open.
     fn readable_records(&mut self, at: PartitionIndex, offsets: Range<i64>) -> Records {
-        let mut records = self.leader_records(at, offsets.clone());
-        let Some(model) = self.model(at).filter(|_| !records.is_empty()) else { return records };
+        let (records, undecided) = self.split_by_outcome(at, offsets);
+        for (producer_id, epoch, offsets) in undecided {
+            self.ledger.book_mut(at).topic.undecided.get_or_default(producer_id).insert(epoch, offsets);
+        }
+        records
+    }
 
+    /// Returns the newest leader's records at these offsets, except markers and aborted records. Also returns the batches
+    /// among them whose transaction is open, each with its producer id.
+    pub(super) fn split_by_outcome(
+        &self,
+        at: PartitionIndex,
+        offsets: Range<i64>,
+    ) -> (Records, Vec<(i64, TopicEpoch, Range<i64>)>) {
+        let mut records = self.leader_records(at, offsets.clone());
         let mut undecided = Vec::new();
+        let Some(model) = self.model(at).filter(|_| !records.is_empty()) else { return (records, undecided) };
+
         for batch in model.batches.within(offsets.clone()) {
             let is_transactional = self.transactions.id_of(batch.producer_id).is_some();
             if !is_transactional || !model.leader_has(batch.base_offset, batch.epoch) {
@@ -254,11 +268,7 @@ impl Checkers {
                 undecided.push((batch.producer_id, epoch, batch.offsets()));
             }
         }
-
-        for (producer_id, epoch, offsets) in undecided {
-            self.ledger.book_mut(at).topic.undecided.get_or_default(producer_id).insert(epoch, offsets);
-        }
-        records
+        (records, undecided)
     }
 
     /// Returns the records that the newest leader's log has or has had at these offsets.

@@ -29,8 +29,8 @@ impl Readers {
 
     /// Adds a process that has just started, if the scenario declares it as a consumer.
     pub(super) fn add_client(&mut self, diagnosis: &Diagnosis<'_>, proc: ProcId, at: SimTime) {
-        let (topics, group, partitions) = match diagnosis.client_of(proc).map(|client| client.kind.declared())
-        {
+        let kind = diagnosis.client_of(proc).map(|client| client.kind.declared());
+        let (topics, group, partitions) = match kind {
             Some(ClientKind::Consumer { topics, group, partitions, .. }) => {
                 (&topics[..], group.as_deref(), &partitions[..])
             }
@@ -41,6 +41,8 @@ impl Readers {
         };
         let member =
             self.join_as_client(diagnosis, proc, at, group.filter(|_| !topics.is_empty()).map(Arc::from));
+        self.readers[member.reader].members[member.index].is_transactional =
+            matches!(kind, Some(ClientKind::Transactional { .. }));
         for topic in topics {
             self.subscribe(member, at, &topic.as_str().into());
         }
@@ -128,7 +130,10 @@ impl Readers {
     pub fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) -> bool {
         let Some(member) = self.member_of(proc) else { return false };
         match event {
-            ClientEvent::RecordsBuffered { partition, epoch, offsets } => {
+            // The messages of a consumer that commits first go on waiting during that commit.
+            ClientEvent::RecordsBuffered { partition, epoch, offsets }
+                if self.readers[member.reader].members[member.index].is_transactional =>
+            {
                 let cluster = self.readers[member.reader].cluster;
                 let log = self.logs.log(&mut self.readers, cluster, partition);
                 let count = |within: &Range<i64>| overlap(within, offsets);

@@ -88,6 +88,11 @@ impl ReadCursor {
         self.unread.oldest().filter(|_| self.is_wanted).map(|batch| batch.since)
     }
 
+    /// Returns the time of the oldest unread message, while no member wants the partition.
+    pub fn unwanted_since(&self) -> Option<SimTime> {
+        self.unread.oldest().filter(|_| !self.is_wanted).map(|batch| batch.since)
+    }
+
     /// Returns true if the oldest message is late at a time, unless it is received before.
     pub fn is_late_at(&self, reader: &Reader, at: SimTime) -> bool {
         let stalled_below = self.stalled_below_at(reader, at);

@@ -172,6 +172,15 @@ impl Readers {
         self.watched_until = Some(at);
     }
 
+    /// Returns the start of the longest wait among the messages that only a process which has ended would have read.
+    pub fn abandoned_since(&self, proc: ProcId) -> Option<SimTime> {
+        let member = self.member_of(proc)?;
+        let topics = &self.readers[member.reader].members[member.index].topics;
+        let cursors = self.logs.cursors().filter(|cursor| cursor.reader == member.reader);
+        let own = cursors.filter(|cursor| topics.contains(&cursor.partition.topic));
+        own.filter_map(cursor::ReadCursor::unwanted_since).min()
+    }
+
     /// Returns the outages that are not in the log yet, as if the run ended now.
     pub fn open_outages(&self, now: SimTime) -> Vec<OutageReport> {
         let is_late = |cursor: &&cursor::ReadCursor| {

@@ -56,6 +56,8 @@ pub(super) struct Member {
     pub presence: Presence,
     /// A command is never started again, and only its consumer knows what it reads.
     pub is_command: bool,
+    /// A transactional client reports a poll only when it has processed the records.
+    pub is_transactional: bool,
     /// The topics that it subscribes to.
     pub topics: Vec<Arc<str>>,
     /// The time that it will have spent processing at `busy_until`.
@@ -79,6 +81,7 @@ impl Member {
             name: name.into(),
             presence: Presence::Gone,
             is_command: false,
+            is_transactional: false,
             topics: Vec::new(),
             processing: Nanos::ZERO,
             busy_until: SimTime::ZERO,

@@ -172,7 +172,7 @@ impl<'a> Evaluator<'a> {
             Figure::Rate(of, over) => self.rate(*of, *over),
             Figure::Latency(quantile, over) => self.latency(*quantile, *over, bounds),
             Figure::LongestOutage => self.longest_outage(bounds),
-            Figure::Group(figure) => self.group_figure(*figure, bounds),
+            Figure::Group(figure) => self.group_figure(*figure),
             Figure::CommittedOffset(partition) => self.committed_offset(partition.as_ref()),
             Figure::QuorumEpoch => self.quorum_epoch(),
             Figure::QuorumLag => self.quorum_lag(),

@@ -1,4 +1,9 @@
 //! Measures a consumer group.
+//!
+//! Its state, members and offsets are those of its coordinator. Its lag and its counts of messages exist without one, and
+//! without leaders: the ledger has the last committed offsets and high watermarks.
+
+use std::borrow::Cow;
 
 use scenario::condition::{Bounds, EventFilter, Figure, GroupFigure, Named, Test};
 use scenario::nearest::suggestion;
@@ -34,6 +39,20 @@ impl Evaluator<'_> {
             return self.unknown_group();
         }
         self.memo.group.as_ref()?.as_ref().ok()
+    }
+
+    /// Checks that the group exists, whether or not it has a coordinator now.
+    fn check_exists(&mut self) -> Option<()> {
+        let name = self.name();
+        let view = self.view;
+        let observer = &self.runner.observer;
+        let has_coordinator = self.memo.group.get_or_insert_with(|| view.coordinated_group(name)).is_ok();
+
+        // The ledger knows nothing of outside clients.
+        let is_in_ledger = !has_coordinator
+            && !view.has_outside_clients()
+            && (observer.changes.has_seen_group(name) || observer.checkers.has_progress(name));
+        if is_in_ledger { Some(()) } else { self.group().map(drop) }
     }
 
     fn is_declared(&self) -> bool {
@@ -85,7 +104,7 @@ impl Evaluator<'_> {
             return self.missing(|| format!("no member of group {name} has started"));
         }
 
-        self.group()?;
+        self.check_exists()?;
         let field = self.field;
         self.missing(|| {
             format!("{field}: unknown, because group {name} has no consumer of the scenario; check \"lag\" or \"committed\"")
@@ -103,59 +122,52 @@ impl Evaluator<'_> {
         Some(holds)
     }
 
-    pub(super) fn group_figure(&mut self, figure: GroupFigure, bounds: Bounds) -> Option<f64> {
+    pub(super) fn group_figure(&mut self, figure: GroupFigure) -> Option<f64> {
         let name = self.name();
         let processing = &self.runner.observer.clients.processing;
-        let group = self.group()?;
+        self.check_exists()?;
 
         let count = match figure {
-            GroupFigure::Members => Some(group.members.len() as u64),
-            GroupFigure::Rebalances => Some(u64::try_from(group.generation).unwrap_or(0)),
-            GroupFigure::Lag if group.committed.is_empty() && self.members_saved_by_shell().is_some() => {
-                Some(0)
+            GroupFigure::Members => self.group()?.members.len() as u64,
+            GroupFigure::Rebalances => u64::try_from(self.group()?.generation).unwrap_or(0),
+            GroupFigure::Lag
+                if self.members_saved_by_shell().is_some() && self.group()?.committed.is_empty() =>
+            {
+                0
             }
-            GroupFigure::Lag => {
-                let is_invariant = self.is_invariant;
-                let lag = self.lag()?;
-                // One partition without a leader must not hide that the others are already too far behind.
-                let known = lag.sum as f64;
-                let is_beyond = bounds.high.map_or(bounds.accepts(known), |high| known > high);
-                lag.total().or((is_invariant && is_beyond).then_some(lag.sum)).map(i64::unsigned_abs)
-            }
+            GroupFigure::Lag => self.lag()?.unsigned_abs(),
             GroupFigure::Processed => {
                 // For a group that has yet to start, 0 is the plain truth.
                 self.check_own_members().or_else(|| self.is_declared().then_some(()))?;
-                Some(processing.group(name).records)
+                processing.group(name).records
             }
             GroupFigure::Reprocessed => {
                 self.check_own_members()?;
-                Some(processing.group(name).reprocessed)
+                processing.group(name).reprocessed
             }
             GroupFigure::Missed => match &self.memo.scan {
                 Some(scan) => scan.missed,
                 None => self.view.account(name).missed(),
             },
         };
-
-        let field = self.field;
-        match count {
-            Some(count) => self.counted(count as f64),
-            None => self.missing(|| format!("{field}: unknown, because a partition has no running leader")),
-        }
+        self.counted(count as f64)
     }
 
-    fn lag(&mut self) -> Option<&Lag> {
+    fn lag(&mut self) -> Option<i64> {
         let name = self.name();
         let view = self.view;
-        if self.memo.lag.is_none() {
-            self.memo.lag = Some(Lag::measure(view, name, self.group()?));
-        }
-        if self.memo.lag.as_ref()?.reads_nothing {
+        let coordinated = self.memo.group.as_ref().and_then(|group| group.as_ref().ok());
+        let lag = self.memo.lag.get_or_insert_with(|| Lag::measure(view, name, coordinated));
+
+        if lag.reads_nothing {
             return self.missing(|| {
                 format!("group {name}: it has no lag, since it has neither partitions nor committed offsets")
             });
         }
-        self.memo.lag.as_ref()
+        if view.has_outside_clients() && !lag.has_all_leaders(view) {
+            return self.missing(|| "lag: unknown, because a partition has no running leader".to_owned());
+        }
+        Some(lag.total())
     }
 
     pub(super) fn committed_offset(&mut self, partition: Option<&TopicPartition>) -> Option<f64> {
@@ -211,8 +223,6 @@ pub(super) struct Lag {
     /// By topic and index.
     partitions: SortedMap<String, SortedMap<i32, PartitionLag>>,
     sum: i64,
-    /// The number of partitions without a running leader.
-    unknown: usize,
     reads_nothing: bool,
 }
 
@@ -220,18 +230,28 @@ pub(super) struct Lag {
 struct PartitionLag {
     leader: i32,
     committed: Option<i64>,
-    lag: Option<i64>,
+    lag: i64,
 }
 
 impl Lag {
     /// Measures the topics that the group's clients read, and those for which it has committed offsets. Of programs
-    /// and commands, only their assignment tells what they read.
-    pub fn measure(view: &(impl View + ?Sized), name: &str, group: &GroupSnapshot) -> Lag {
+    /// and commands, only their assignment tells what they read, or else their positions.
+    pub fn measure(view: &(impl View + ?Sized), name: &str, coordinated: Option<&GroupSnapshot>) -> Lag {
         let runner = view.runner();
+        let checkers = &runner.observer.checkers;
+        let committed = match coordinated {
+            Some(group) => Cow::Borrowed(&group.committed),
+            None => Cow::Owned(checkers.committed_offsets(name)),
+        };
+
         let mut topics = runner.scenario.topics_of_group(name);
-        let is_foreign = view.has_outside_clients() || topics.is_empty() && group.committed.is_empty();
-        let assigned = group.members.iter().flat_map(|(_, partitions)| partitions).filter(|_| is_foreign);
-        for partition in assigned.chain(group.committed.keys()) {
+        let is_foreign = view.has_outside_clients() || topics.is_empty() && committed.is_empty();
+        let assigned: Vec<TopicPartition> = match coordinated {
+            _ if !is_foreign => Vec::new(),
+            Some(group) => group.members.iter().flat_map(|(_, partitions)| partitions).cloned().collect(),
+            None => checkers.ledger.partitions_of(name).map(|(at, _)| checkers.partition_of(at)).collect(),
+        };
+        for partition in assigned.iter().chain(committed.keys()) {
             if !topics.contains(&*partition.topic) {
                 topics.insert(partition.topic.to_string());
             }
@@ -245,17 +265,13 @@ impl Lag {
             let mut partitions = SortedMap::new();
             for ((_, index), state) in states {
                 at.partition = *index;
-                let mut partition = PartitionLag {
-                    leader: state.leader,
-                    committed: group.committed.get(&at).copied(),
-                    lag: None,
-                };
+                let mut partition =
+                    PartitionLag { leader: state.leader, committed: committed.get(&at).copied(), lag: 0 };
                 partition.measure(view, &at);
-                lag.sum += partition.lag.unwrap_or(0);
-                lag.unknown += usize::from(partition.lag.is_none());
+                lag.sum += partition.lag;
                 partitions.insert(*index, partition);
             }
-            lag.reads_nothing &= partitions.is_empty() && !runner.observer.checkers.was_deleted(&topic);
+            lag.reads_nothing &= partitions.is_empty() && !checkers.was_deleted(&topic);
             lag.partitions.insert(topic, partitions);
         }
         lag
@@ -270,20 +286,27 @@ impl Lag {
         let before = partition.lag;
         partition.measure(view, at);
 
-        self.sum += partition.lag.unwrap_or(0) - before.unwrap_or(0);
-        self.unknown = self.unknown + usize::from(partition.lag.is_none()) - usize::from(before.is_none());
+        self.sum += partition.lag - before;
         assert!(self.sum >= 0, "no partition has a negative lag");
     }
 
-    pub fn total(&self) -> Option<i64> {
-        (self.unknown == 0).then_some(self.sum)
+    pub fn total(&self) -> i64 {
+        self.sum
+    }
+
+    fn has_all_leaders(&self, view: &dyn View) -> bool {
+        self.partitions.iter().all(|(topic, partitions)| {
+            partitions.iter().all(|(index, it)| view.offsets(it.leader, topic, *index).is_some())
+        })
     }
 }
 
 impl PartitionLag {
     fn measure(&mut self, view: &(impl View + ?Sized), at: &TopicPartition) {
-        let offsets = view.offsets(self.leader, &at.topic, at.partition);
-        self.lag =
-            offsets.map(|offsets| (offsets.high_watermark - self.committed.unwrap_or(offsets.start)).max(0));
+        let readable = match view.offsets(self.leader, &at.topic, at.partition) {
+            Some(offsets) => offsets.start..offsets.high_watermark,
+            None => view.runner().observer.checkers.last_readable_offsets(at),
+        };
+        self.lag = (readable.end - self.committed.unwrap_or(readable.start)).max(0);
     }
 }

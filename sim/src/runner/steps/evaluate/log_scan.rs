@@ -20,7 +20,7 @@ const RECORDS_PER_INTERVAL: u64 = 10_000;
 pub(super) struct LogScan {
     pub lost: u64,
     pub duplicated: u64,
-    pub missed: Option<u64>,
+    pub missed: u64,
     pub mirrors: Vec<MirrorReport>,
     findings: Vec<Finding>,
 }

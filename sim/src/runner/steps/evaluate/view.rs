@@ -73,6 +73,14 @@ pub trait View {
         self.runner().observer.stats(name)
     }
 
+    /// Returns the committed offsets of a group. While no coordinator has them, the ledger does.
+    fn committed_offsets(&self, group: &str) -> SortedMap<TopicPartition, i64> {
+        match self.coordinated_group(group) {
+            Ok(group) => group.committed,
+            Err(_) => self.runner().observer.checkers.committed_offsets(group),
+        }
+    }
+
     /// Returns all figures of a group, or the reason why it is unavailable.
     fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {
         let group = self.coordinated_group(name)?;
@@ -82,7 +90,7 @@ pub trait View {
             assigned: group.assigned(),
             rebalances: group.generation,
             committed: group.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect(),
-            lag: Lag::measure(self, name, &group).total(),
+            lag: Lag::measure(self, name, Some(&group)).total(),
             processed: processed.records,
             reprocessed: processed.reprocessed,
             state: group.state,
@@ -146,8 +154,8 @@ pub struct GroupState {
     pub rebalances: i32,
     /// Committed offsets by partition.
     pub committed: SortedMap<String, i64>,
-    /// Sum of high watermark minus committed offset, or `None` if a partition has no running leader.
-    pub lag: Option<i64>,
+    /// Sum of high watermark minus committed offset.
+    pub lag: i64,
     pub processed: u64,
     /// Number of records that were processed more than once.
     pub reprocessed: u64,
