@@ -187,10 +187,7 @@ impl Replicas {
             Event::ControlledShutdownStarted | Event::ControlledShutdownCompleted { .. } => {
                 self.shutdowns.on_event(node, event)
             }
-            Event::LogDirOffline { .. } => {
-                self.shutdowns.on_event(node, event);
-                self.log_dir_failed(node);
-            }
+            Event::LogDirOffline { .. } => self.shutdowns.on_event(node, event),
             Event::Started { clean } => self.started(node, *clean),
             _ => {}
         }

@@ -36,7 +36,7 @@ impl Replicas {
         let known = self.nodes.get_mut(node);
         known.awaiting_registration = true;
         known.replaced |= fault.kind == FaultKind::Stale;
-        self.mark_replicas(node, fault);
+        self.topics.values_mut().for_each(|partition| mark_replica(partition, node, fault));
         if fault.kind != FaultKind::Wiped {
             return;
         }
@@ -72,22 +72,12 @@ impl Replicas {
         }
     }
 
-    pub(super) fn log_dir_failed(&mut self, node: i32) {
-        self.mark_replicas(node, DiskFault { kind: FaultKind::Failed, at: self.clock.now, covered: false });
-    }
-
-    fn mark_replicas(&mut self, node: i32, fault: DiskFault) {
-        let is_power = matches!(fault.kind, FaultKind::PowerLoss | FaultKind::LyingSyncs);
-        let shutdown = Some(if is_power { ShutdownKind::Power } else { ShutdownKind::Disk });
-        for partition in self.topics.values_mut() {
-            let Some(replica) = partition.replicas.get_mut(&node) else { continue };
-            replica.shutdown = replica.shutdown.max(shutdown);
-            // Of several faults before one start, the one that can destroy more explains the loss.
-            let weight = |fault: DiskFault| (!fault.covered, fault.kind);
-            if replica.fault.is_none_or(|earlier| weight(earlier) < weight(fault)) {
-                replica.fault = Some(fault);
-            }
-            losses::fault(partition, node, fault);
+    /// Records that a log directory has failed. `is_open` tells the logs in the broker's other directories, whose losses
+    /// this failure does not explain.
+    pub(crate) fn log_dir_failed(&mut self, node: i32, is_open: impl Fn(&TopicPartition) -> bool) {
+        let fault = DiskFault { kind: FaultKind::Failed, at: self.clock.now, covered: false };
+        for at in self.topics.all().iter().filter(|at| !is_open(at)) {
+            mark_replica(self.topics.partition(at), node, fault);
         }
     }
 
@@ -190,6 +180,21 @@ fn epochs_of_records(partition: &Partition, found: &OpenedLog<'_>) -> Vec<(i32, 
 fn flipped_bit(partition: &Partition, node: i32) -> Option<(DiskFault, i64)> {
     let flip = partition.evidence.as_ref()?.copies.fault(node, FaultKind::Flipped)?;
     Some((flip.fault, flip.log_end))
+}
+
+/// Records a fault of the disk that holds a broker's replica, if it has one.
+fn mark_replica(partition: &mut Partition, node: i32, fault: DiskFault) {
+    let Some(replica) = partition.replicas.get_mut(&node) else { return };
+    let is_power = matches!(fault.kind, FaultKind::PowerLoss | FaultKind::LyingSyncs);
+    let shutdown = Some(if is_power { ShutdownKind::Power } else { ShutdownKind::Disk });
+    replica.shutdown = replica.shutdown.max(shutdown);
+
+    // Of several faults before one start, the one that can destroy more explains the loss.
+    let weight = |fault: DiskFault| (!fault.covered, fault.kind);
+    if replica.fault.is_none_or(|earlier| weight(earlier) < weight(fault)) {
+        replica.fault = Some(fault);
+    }
+    losses::fault(partition, node, fault);
 }
 
 #[cfg(test)]

@@ -268,6 +268,12 @@ impl Checkers {
                 self.loaded.remove(&id);
             }
             Event::BecameLeader { partition, .. } => self.on_takeover(partition),
+            Event::LogDirOffline { .. } => {
+                let view = nodes.view(id);
+                let is_open =
+                    |at: &TopicPartition| view.is_some_and(|it| it.log(&at.topic, at.partition).is_some());
+                self.replicas.log_dir_failed(id, is_open);
+            }
             Event::OffsetsCommitted { group, offsets } if self.replicas.is_deposed_coordinator(id, group) => {
                 self.groups.committed_late(group, offsets);
             }
