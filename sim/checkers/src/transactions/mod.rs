@@ -433,9 +433,15 @@ impl Transactions {
         Some(by_marker.unwrap_or_else(|| self.all[&written.transaction].fate == Fate::Committed))
     }
 
-    /// Returns the newest leaders' transactional records that are not known to be committed.
+    /// Returns the newest leaders' transactional records that are not known to be committed. Those that the final read
+    /// found are left out: the log has them as committed, so they can be the first copies of duplicates.
     pub(crate) fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
-        let records = self.by_record.keys().map(|(at, offset, _)| (*at, *offset));
+        let was_found = |record: &Record, written: &Written| {
+            let reads = self.all.get(&written.transaction).and_then(|it| it.records.get(record));
+            reads.is_some_and(|reads| reads.final_read)
+        };
+        let records = self.by_record.iter().filter(move |(record, written)| !was_found(record, written));
+        let records = records.map(|((at, offset, _), _)| (*at, *offset));
         records.filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
 
