@@ -29,7 +29,6 @@ use crate::replicas::losses::Evidence;
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 use crate::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
-pub(super) use writes::unconfirmed_write;
 
 /// A partition, with access to all evidence that the checkers have collected.
 #[derive(Clone, Copy)]

@@ -4,19 +4,13 @@ use world::SimTime;
 
 use super::PartitionView;
 use crate::evidence::Exemption;
+use crate::evidence::drops::Dropped;
 use crate::history::Message;
 use crate::ledger::{Writer, WriterKind};
 use crate::program::AckedRecord;
 use crate::replicas::terms::epoch_at;
 use crate::transactions::CommittedWrite;
 use crate::{Checker, ExemptionKind};
-
-/// Exempts a record for which no broker gave an offset.
-pub(in crate::suite) fn unconfirmed_write(writer: &str, acks: i16) -> Option<Exemption> {
-    (acks == 0).then(|| {
-        ExemptionKind::AcksZero.because(format!("{writer} sent it with acks=0, so no broker confirmed it."))
-    })
-}
 
 fn acks_one(writer: &str, acks: i16) -> Option<Exemption> {
     (acks == 1).then(|| ExemptionKind::AcksOne.because(format!("{writer} sent it with acks=1.")))
@@ -30,6 +24,20 @@ fn never_committed(offset: i64, (epoch, leader): (i32, i32), writer: &str, acks:
 }
 
 impl PartitionView<'_> {
+    /// Exempts a record for which no broker gave an offset. It may be any record that the partition has dropped, so no
+    /// committed one must have been dropped without a reason.
+    pub(in crate::suite) fn unconfirmed_write(self, writer: &str, acks: i16) -> Option<Exemption> {
+        let is_unexplained = |dropped: &Dropped| {
+            dropped.committed().next_back().is_some_and(|offset| {
+                self.drop_exemption(dropped, offset).or_else(|| self.corrupt_on_leader(offset)).is_none()
+            })
+        };
+        (acks == 0 && !self.drops().any(is_unexplained)).then(|| {
+            ExemptionKind::AcksZero
+                .because(format!("{writer} sent it with acks=0, so no broker confirmed it."))
+        })
+    }
+
     /// Exempts the record of `epoch` at `offset`, which the newest leader lacks.
     pub(in crate::suite) fn dropped_write(
         self,

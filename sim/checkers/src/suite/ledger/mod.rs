@@ -316,20 +316,23 @@ impl Checkers {
         let loss = Loss {
             messages: numbers.clone().map(|number| (-1, Message { client, number })).collect(),
             detail: Detail::Message(Message { client, number: numbers.start }),
-            ..self.loss_without_offset(writer, acks, numbers.len() as u64)
+            ..self.loss_without_offset(at, writer, acks, numbers.len() as u64)
         };
         self.ledger.lose(at, loss);
     }
 
     /// Judges records that a log lacks, and for which no broker gave an offset.
-    fn loss_without_offset(&self, writer: ProcId, acks: i16, count: u64) -> Loss {
+    fn loss_without_offset(&self, at: PartitionIndex, writer: ProcId, acks: i16, count: u64) -> Loss {
+        let (topic, partition) = self.history.topic_and_number(at);
         Loss {
             entry: Entry::new(writer, acks, -count.cast_signed()..0),
             epoch: None,
             messages: Vec::new(),
             detail: Detail::None,
             sign: NOT_IN_LOG.to_owned(),
-            exemption: super::exemptions::unconfirmed_write(&self.ledger.writers[&writer].process, acks),
+            exemption: self
+                .view(topic, partition)
+                .unconfirmed_write(&self.ledger.writers[&writer].process, acks),
         }
     }
 

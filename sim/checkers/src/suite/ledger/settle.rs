@@ -189,7 +189,7 @@ impl Checkers {
             book.close(writer, found, State::Present);
             book.close(writer, count.saturating_sub(found + gone), State::Unchecked(Unchecked::NoOffset));
             if gone > 0 {
-                self.ledger.lose(at, self.loss_without_offset(writer, 0, gone));
+                self.ledger.lose(at, self.loss_without_offset(at, writer, 0, gone));
             }
         }
     }
