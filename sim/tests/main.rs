@@ -12,6 +12,7 @@ mod consumer_waits;
 mod describe;
 mod draws;
 mod events;
+mod exemptions;
 mod extremes;
 mod faults;
 mod film;
