@@ -138,12 +138,8 @@ fn watch(
         (kind, Role::Node(_)) if event.world.is_some() => verdicts.programs.on_node_event(at, kind),
         (kind, Role::Client(role)) => {
             let Some(index) = verdicts.indexes.get(process) else { return };
-            let effects = verdicts.programs.on_event(*index, process, at, kind);
-            effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
-            effects.refusals.into_iter().for_each(|refusal| checkers.on_program_refusal(refusal));
-            for (partition, ack) in effects.acks {
-                checkers.on_acknowledged(event.proc, &partition, ack);
-            }
+            let mut effects = verdicts.programs.on_event(*index, process, at, kind);
+            checkers.on_program_writes(event.proc, &mut effects);
 
             // The counts and outages of a stand-in come from its output.
             if verdicts.scenario.programs().nth(*index).is_some_and(|(client, _)| client.kind.is_stand_in()) {

@@ -1,4 +1,4 @@
-"""A program's lost and duplicated writes get the verdict of a simulated producer's, in the same scenario."""
+"""A program's lost, duplicated and aborted writes get the verdict of a simulated client's."""
 
 import json
 import pathlib
@@ -61,6 +61,19 @@ assert struct.unpack_from(">h", receive(), 24) == (45,)
 for sequence in range(2):
     produce(1, sequence)
     receive()
+"""
+ABORTING_WRITER = """
+import os, time
+from confluent_kafka import Producer
+
+producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "transactional.id": "shop"})
+producer.init_transactions()
+for end in [producer.commit_transaction, producer.abort_transaction] * 3:
+    producer.begin_transaction()
+    producer.produce("orders", b"order")
+    producer.flush()
+    time.sleep(0.5)
+    end()
 """
 VIOLATION = 3
 ACKS_ONE = {"acks": "1", "enable.idempotence": "false"}
@@ -184,3 +197,24 @@ def test_every_writer_gets_the_same_verdict(highwater: Highwater, tmp_path: path
         assert not any(violation["promised"] for violation in violations), done.stdout
     if writer == "program":
         assert ("Set acks=all." in found[0]["explanation"]) == (case.reason == "acks=1")
+
+
+@pytest.mark.parametrize("level", ["read_committed", "read_uncommitted"])
+def test_a_simulated_consumer_is_seen_to_read_what_a_program_has_aborted(
+    highwater: Highwater, tmp_path: pathlib.Path, level: str
+) -> None:
+    config = {"isolation.level": level, "auto.offset.reset": "earliest"}
+    scenario = {
+        "cluster": {"brokers": 3},
+        "topics": [{"name": "orders", "partitions": 1}],
+        "clients": {
+            "shop": {"program": {"command": ["python3", "-c", ABORTING_WRITER]}},
+            "billing": {"consumer": {"topics": ["orders"], "group": "billing", "config": config}},
+        },
+        "steps": [{"wait": "20s"}],
+    }
+    (tmp_path / "s.json").write_text(json.dumps(scenario))
+
+    done = highwater("run", "s.json", "--allow-programs", "--seed", "1", "--json")
+    found = [(it["name"], it["reason"]) for it in json.loads(done.stdout)["violations"]]
+    assert found == ([("G1a", "isolation.level=read_uncommitted")] if level == "read_uncommitted" else [])

@@ -6,8 +6,6 @@ use std::sync::Arc;
 use wire::TopicPartition;
 use world::SimTime;
 
-use crate::transactions::CommittedWrite;
-
 /// By process and partition.
 pub type ProgramWrites = BTreeMap<(Arc<str>, TopicPartition), WriteFates>;
 
@@ -20,10 +18,11 @@ pub struct WriteFates {
 }
 
 /// What the frames show about a record that the log lacks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Absence {
     /// The leader may have taken its batch for the retry of another one. No fault of the cluster excuses that.
     ReusedSequence,
-    InTransaction(Box<CommittedWrite>),
+    /// Its transaction was committed.
+    InTransaction,
     Unexplained,
 }

@@ -18,7 +18,7 @@ use super::reads::subject;
 use crate::evidence::Exemption;
 use crate::ledger::{Absence, Entry, ProgramWrites};
 use crate::mistake::Mistake;
-use crate::transactions::CommittedWrite;
+use crate::transactions::ended_by_late_request;
 use crate::{Checker, ExemptionKind, Violation};
 
 /// The process and the partition of a record, and its offset with the time of its acknowledgement.
@@ -97,24 +97,11 @@ impl<'a> Case<'a> {
     }
 
     fn absence(&self, id: SendId) -> Absence {
-        if self.explain_reused_sequence(id, "it").is_some() {
-            return Absence::ReusedSequence;
+        match (self.explain_reused_sequence(id, "it"), self.attempt(id).transaction) {
+            (Some(_), _) => Absence::ReusedSequence,
+            (None, Some(_)) => Absence::InTransaction,
+            (None, None) => Absence::Unexplained,
         }
-        let attempt = self.attempt(id);
-        let Some((index, (producer, ..))) = attempt.transaction.zip(attempt.sequence) else {
-            return Absence::Unexplained;
-        };
-
-        let transactions = &self.journal.output.transactions;
-        let own = &transactions[index];
-        let previous = transactions[..index].iter().rfind(|other| other.id == own.id && other.is_committed());
-        Absence::InTransaction(Box::new(CommittedWrite {
-            id: own.id.clone(),
-            producer,
-            began: own.began.at.time,
-            since: previous.map_or(SimTime::ZERO, |previous| previous.began.at.time),
-            late_end: self.ended_by_late_request(attempt),
-        }))
     }
 
     /// Returns the name of a record for the beginning of a sentence.
@@ -170,9 +157,6 @@ impl<'a> Case<'a> {
     /// Returns the exemption for a record whose transaction an earlier transaction's EndTxn may have ended.
     pub(crate) fn ended_by_late_request(&self, attempt: &Attempt) -> Option<Exemption> {
         let earlier = self.journal.output.unanswered_end_before(attempt.transaction?)?;
-        Some(ExemptionKind::SharedTransactionEpoch.because(format!(
-            "An EndTxn request for the transaction that began at {} got no response. The record's transaction has the same epoch, so that request can end it.",
-            self.time(earlier.began.at)
-        )))
+        Some(ended_by_late_request(&self.time(earlier.began.at)))
     }
 }

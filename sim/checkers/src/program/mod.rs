@@ -70,7 +70,7 @@ pub use crate::mistake::Mistake;
 use case::Case;
 pub use case::ProgramFinding;
 pub use catch_up::{DownBroker, Ending, Situation, Wait};
-pub use journal::{Effects, GroupRead, Refusal, Write, traffic};
+pub use journal::{Effects, GroupRead, Refusal, TransactionEvent, Write, traffic};
 use journal::{Journal, Shared};
 pub use log::Acknowledgement;
 use log::{FinalLog, Placement};

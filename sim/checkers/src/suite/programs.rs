@@ -8,7 +8,7 @@ use std::ops::Range;
 use scenario::{ClientKind, Scenario};
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
-use world::SimTime;
+use world::{ProcId, SimTime};
 
 use super::ledger::NOT_IN_LOG;
 use super::{Checkers, Finding};
@@ -16,17 +16,42 @@ use crate::ExemptionKind;
 use crate::evidence::Exemption;
 use crate::history::{FinalRead, Message};
 use crate::program::{
-    AckedRecord, Acknowledgement, ClusterEvidence, GroupRead, LostRecords, ProgramFinding, ProgramVerdict,
-    Programs, Write,
+    AckedRecord, Acknowledgement, ClusterEvidence, Effects, GroupRead, LostRecords, ProgramFinding,
+    ProgramVerdict, Programs, TransactionEvent, Write,
 };
 
 impl Checkers {
-    /// Records a batch that a program has sent.
-    pub fn on_program_write(&mut self, write: Write) {
-        if write.is_transactional {
-            self.transactions.add_topic(&write.topic);
+    /// Handles what a frame shows about the writes of a program's process.
+    pub fn on_program_writes(&mut self, process: ProcId, effects: &mut Effects) {
+        for Write { topic, is_transactional, names } in effects.writes.drain(..) {
+            if is_transactional {
+                self.transactions.add_topic(&topic);
+            }
+            self.program_writes.entry(topic).or_default().extend(names);
         }
-        self.program_writes.entry(write.topic).or_default().extend(write.names);
+        effects.refusals.drain(..).for_each(|refusal| self.on_program_refusal(refusal));
+        effects.transactions.drain(..).for_each(|(key, event)| self.on_program_transaction(key, event));
+        effects.acks.drain(..).for_each(|(partition, ack)| self.on_acknowledged(process, &partition, ack));
+    }
+
+    fn on_program_transaction(&mut self, key: usize, event: TransactionEvent) {
+        // A program may have many transactions open. So each is a client to itself, with an index that no other one has.
+        let client = usize::MAX - key;
+        match event {
+            TransactionEvent::Began { transactional_id, number, at } => {
+                self.transactions.began(client, &transactional_id, number, at);
+            }
+            TransactionEvent::BatchAcked { partition, ack, unanswered_end } => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                if let Some(branch) = self.branch_of(&partition, at, ack) {
+                    self.transactions.written(client, at, ack.base_offset, ack.count, branch);
+                }
+                if let Some(began) = unanswered_end {
+                    self.transactions.follows_unanswered_end(client, began);
+                }
+            }
+            TransactionEvent::Ended(fate) => self.transactions.ended(client, fate),
+        }
     }
 
     pub fn on_program_read(&mut self, GroupRead { group, partition, offsets }: GroupRead) {

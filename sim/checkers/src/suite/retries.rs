@@ -43,7 +43,7 @@ impl Checkers {
     }
 
     /// Records that a program's retry got OUT_OF_ORDER_SEQUENCE_NUMBER.
-    pub fn on_program_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
+    pub(super) fn on_program_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
         let at = self.history.partition(&partition.topic, partition.partition);
         let causes =
             self.causes_of_refusal(&partition, |id| id == producer_id, |moment| moment.at >= first_sent);

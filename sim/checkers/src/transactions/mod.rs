@@ -1,6 +1,6 @@
 //! Checks the atomicity and isolation of transactions as clients observe them.
 //!
-//! A transactional client reports when a transaction starts, at which offsets its records were acknowledged,
+//! A transactional client or the frames of a program show when a transaction starts, at which offsets its records were acknowledged,
 //! and how it ended. A read of an aborted record is Jepsen's `G1a`; it is reported but exempt for a
 //! `read_uncommitted` consumer. A client that reads records of its own open transaction is Jepsen's
 //! `precommitted-read`. The final `read_committed` read must find all or none of the records of a
@@ -25,9 +25,9 @@ use std::ops::Range;
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
-use crate::Checker;
 use crate::evidence::Exemption;
 use crate::history::{FinalRead, History, PartitionIndex};
+use crate::{Checker, ExemptionKind};
 pub use markers::Branch;
 use markers::Markers;
 
@@ -101,18 +101,15 @@ pub struct Outcome {
     pub marker: Option<(i64, bool)>,
     /// The records of the transaction that the final read has found, although a marker aborts this one.
     pub committed_others: Vec<(PartitionIndex, i64)>,
+    /// See [`Transactions::follows_unanswered_end`].
+    pub unanswered_end: Option<SimTime>,
 }
 
-/// The committed transaction of a program's record, as its frames show it. The fields are those of [`Outcome`].
-#[derive(Clone, Debug)]
-pub(crate) struct CommittedWrite {
-    pub id: String,
-    pub producer: i64,
-    pub began: SimTime,
-    pub since: SimTime,
-    /// Set if an EndTxn request of an earlier transaction with the same epoch got no response. A library may keep its
-    /// epoch under any `transaction.version`.
-    pub late_end: Option<Exemption>,
+/// Exempts the wrong end of a transaction. `began` is the start of an earlier one, whose EndTxn got no response.
+pub(crate) fn ended_by_late_request(began: &str) -> Exemption {
+    ExemptionKind::SharedTransactionEpoch.because(format!(
+        "An EndTxn request for the transaction that began at {began} got no response. The record's transaction has the same epoch, so that request can end it."
+    ))
 }
 
 #[derive(Clone, Debug)]
@@ -124,6 +121,7 @@ struct Transaction {
     fate: Fate,
     /// The producer id, once a coordinator has reported it.
     producer: Option<i64>,
+    unanswered_end: Option<SimTime>,
     /// The transaction's records, with their reads.
     records: BTreeMap<Record, RecordReads>,
 }
@@ -175,7 +173,7 @@ impl Transactions {
         Transactions { topics: topics.into_iter().collect(), ..Transactions::default() }
     }
 
-    /// Adds a topic that a program writes to in transactions, whose outcomes this checker does not see.
+    /// Adds a topic that a program or a mirror writes to in transactions.
     pub fn add_topic(&mut self, topic: &str) {
         if !self.writes_to(topic) {
             self.topics.insert(topic.to_owned());
@@ -206,10 +204,19 @@ impl Transactions {
                 number,
                 fate: Fate::Open,
                 producer: None,
+                unanswered_end: None,
                 records: BTreeMap::new(),
             },
         );
         self.next += 1;
+    }
+
+    /// Records that the client's transaction has the epoch of the one that `began` then, whose EndTxn got no response. A
+    /// program's library may keep its epoch under any `transaction.version`.
+    pub(crate) fn follows_unanswered_end(&mut self, client: usize, began: SimTime) {
+        if let Some(transaction) = self.current.get(&client).and_then(|index| self.all.get_mut(index)) {
+            transaction.unanswered_end = Some(began);
+        }
     }
 
     /// Records the producer id that a coordinator assigned to a transactional id.
@@ -383,25 +390,9 @@ impl Transactions {
         Some(self.outcome_of(written.transaction, *record))
     }
 
-    /// Returns the outcome for a program's record at an offset.
-    pub(crate) fn outcome_of_write(
-        &self,
-        at: PartitionIndex,
-        offset: i64,
-        write: &CommittedWrite,
-    ) -> Outcome {
-        Outcome {
-            id: write.id.clone(),
-            began: write.began,
-            since: write.since,
-            fate: Fate::Committed,
-            marker: self.markers.next(at, write.producer, offset, Branch::UNKNOWN),
-            committed_others: Vec::new(),
-        }
-    }
-
     fn outcome_of(&self, index: usize, record: Record) -> Outcome {
-        let Transaction { transactional_id, began, since, fate, records, .. } = &self.all[&index];
+        let Transaction { transactional_id, began, since, fate, records, unanswered_end, .. } =
+            &self.all[&index];
         let is_dropped = self.by_record.get(&record).is_some_and(|written| written.is_dropped);
         let marker = self.marker_after(Written { transaction: index, is_dropped }, record).flatten();
         let is_aborted = marker.is_some_and(|(_, commits)| !commits);
@@ -416,6 +407,7 @@ impl Transactions {
             since: *since,
             fate: *fate,
             marker,
+            unanswered_end: *unanswered_end,
             committed_others: found.map(|((at, offset, _), _)| (*at, *offset)).collect(),
         }
     }

@@ -36,6 +36,7 @@ use super::last_values::LastValues;
 use super::names::MessageNames;
 use super::needs::Needs;
 use crate::history::Message;
+use crate::transactions::Fate;
 use exchanges::OpenRequest;
 use external::External;
 pub use fencing::{ExclusiveId, Fencing, SharedId};
@@ -184,8 +185,28 @@ pub struct Effects {
     /// The batches that `acked` counts.
     pub acks: Vec<(TopicPartition, crate::ledger::Ack)>,
     pub refusals: Vec<Refusal>,
+    /// Each with a key that tells its transaction from those of all programs.
+    pub transactions: Vec<(usize, TransactionEvent)>,
     pub reads: Vec<GroupRead>,
     pub traffic: Vec<Traffic>,
+}
+
+/// What a simulated client would report about its transaction. One without an acknowledged batch has no events.
+#[derive(Clone, Debug)]
+pub enum TransactionEvent {
+    Began {
+        transactional_id: String,
+        /// Among the transactions of its program.
+        number: u64,
+        at: SimTime,
+    },
+    BatchAcked {
+        partition: TopicPartition,
+        ack: crate::ledger::Ack,
+        /// The start of an earlier transaction with the same epoch, whose EndTxn got no response.
+        unanswered_end: Option<SimTime>,
+    },
+    Ended(Fate),
 }
 
 /// A retry of an idempotent producer that got OUT_OF_ORDER_SEQUENCE_NUMBER.
@@ -231,6 +252,8 @@ pub struct Shared {
     pub contents: Contents,
     /// The stamp of the current event.
     pub now: Stamp,
+    /// The number of transactions that have had a [`TransactionEvent::Began`].
+    reported_transactions: usize,
     effects: Effects,
 }
 
@@ -249,6 +272,7 @@ impl Shared {
             acked_values: LastValues::default(),
             contents: Contents::default(),
             now: Stamp::default(),
+            reported_transactions: 0,
             effects: Effects::default(),
         }
     }

@@ -13,13 +13,16 @@ use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Act, Answer, MAX_REPEATS, Refusal, RunId, Shared, Stamp, Tally, Write, quotation};
+use super::{
+    Act, Answer, MAX_REPEATS, Refusal, RunId, Shared, Stamp, Tally, TransactionEvent, Write, quotation,
+};
 use crate::history::Message;
 use crate::ledger::Ack;
 use crate::program::contents;
 use crate::program::frames::{ProducedBatch, whole_records};
 use crate::program::mentions::ResultId;
 use crate::program::names::fields;
+use crate::transactions::Fate;
 
 /// The beginning of a line with which a producer states that it considers a message sent.
 const STATEMENT: &str = "highwater: sent ";
@@ -39,6 +42,8 @@ pub struct Output {
     stated_topic: Option<String>,
     pub attempts: Vec<Attempt>,
     pub transactions: Vec<Transaction>,
+    /// The indexes of those with `unanswered_ends`, which each acknowledged batch looks up.
+    with_unanswered_end: BTreeSet<usize>,
     /// The lines on standard output, if they are results.
     pub printed: Tally,
     /// The first statement of each id.
@@ -173,6 +178,8 @@ pub struct Transaction {
     is_open: bool,
     /// Whether the transactional id was initialized again, which ends the transaction.
     superseded: bool,
+    /// The key of its [`TransactionEvent`]s, once it has had one.
+    event_key: Option<usize>,
     pub commit_requested: bool,
     pub abort_requested: Option<Stamp>,
     /// The number of EndTxn requests that got no response.
@@ -395,8 +402,33 @@ impl Output {
             }
             self.attempts[index].answer =
                 Answer::Acked { at, offset: if error.is_none() { *offset } else { -1 } };
+            self.report_transactional_batch(shared, index);
             self.confirm(shared, index);
         }
+    }
+
+    fn report_transactional_batch(&mut self, shared: &mut Shared, index: usize) {
+        let attempt = &self.attempts[index];
+        // After a reused sequence number, the offset may be that of another batch.
+        let Some(number) = attempt.transaction.filter(|_| attempt.same_sequence.is_none()) else { return };
+        let (partition, ack) = (attempt.partition.clone(), attempt.ack());
+        let unanswered_end = self.unanswered_end_before(number).map(|earlier| earlier.began.at.time);
+
+        let transaction = &mut self.transactions[number];
+        if transaction.outcome.is_some() {
+            return;
+        }
+        let key = *transaction.event_key.get_or_insert_with(|| {
+            shared.reported_transactions += 1;
+            let (transactional_id, at) = (transaction.id.clone(), transaction.began.at.time);
+            let began = TransactionEvent::Began { transactional_id, number: number as u64, at };
+            shared.effects.transactions.push((shared.reported_transactions, began));
+            shared.reported_transactions
+        });
+        shared
+            .effects
+            .transactions
+            .push((key, TransactionEvent::BatchAcked { partition, ack, unanswered_end }));
     }
 
     fn refusal(&self, attempt: &Attempt) -> Option<Refusal> {
@@ -474,6 +506,7 @@ impl Output {
             attempts: Vec::new(),
             is_open: true,
             superseded: false,
+            event_key: None,
             commit_requested: false,
             abort_requested: None,
             unanswered_ends: 0,
@@ -495,6 +528,7 @@ impl Output {
         let transaction = &mut self.transactions[index];
         transaction.is_open = false;
         transaction.unanswered_ends = transaction.unanswered_ends.saturating_add(1);
+        self.with_unanswered_end.insert(index);
         match commit {
             true => transaction.commit_requested = true,
             false => _ = transaction.abort_requested.get_or_insert(act.at),
@@ -511,6 +545,9 @@ impl Output {
     ) {
         let transaction = &mut self.transactions[index];
         transaction.unanswered_ends = transaction.unanswered_ends.saturating_sub(1);
+        if transaction.unanswered_ends == 0 {
+            self.with_unanswered_end.remove(&index);
+        }
         match error.is_none() {
             true => self.decide(shared, index, commit),
             false => shared.effects.error = Some(error),
@@ -540,6 +577,15 @@ impl Output {
         (transaction.outcome, transaction.decided) = (Some(committed), Some(shared.now));
         shared.effects.committed += u64::from(committed);
         shared.effects.aborted += u64::from(!committed);
+        if let Some(key) = transaction.event_key {
+            let fate = match committed {
+                true => Fate::Committed,
+                // The commit may have taken effect, and the abort have ended an empty transaction after it.
+                false if transaction.commit_requested => Fate::Open,
+                false => Fate::Aborted,
+            };
+            shared.effects.transactions.push((key, TransactionEvent::Ended(fate)));
+        }
         for attempt in std::mem::take(&mut transaction.attempts) {
             self.confirm(shared, attempt);
         }
@@ -556,7 +602,7 @@ impl Output {
     /// and end this transaction (KAFKA-17754).
     pub(crate) fn unanswered_end_before(&self, index: usize) -> Option<&Transaction> {
         let own = &self.transactions[index];
-        let shares_epoch = |other: &&Transaction| other.id == own.id && other.producer == own.producer;
-        self.transactions[..index].iter().filter(shares_epoch).rfind(|other| other.unanswered_ends > 0)
+        let mut earlier = self.with_unanswered_end.range(..index).map(|other| &self.transactions[*other]);
+        earlier.rfind(|other| other.id == own.id && other.producer == own.producer)
     }
 }

@@ -283,13 +283,10 @@ impl Lab {
     }
 
     fn emit(&mut self, event: SimEventKind) {
-        let effects =
+        let mut effects =
             self.programs.on_event(usize::from(&*self.process == "db"), &self.process, self.now, &event);
         let writer = ProcId(PROCESSES.iter().position(|name| **name == *self.process).unwrap() as u32);
-        effects
-            .acks
-            .iter()
-            .for_each(|(partition, ack)| self.checkers.on_acknowledged(writer, partition, *ack));
+        self.checkers.on_program_writes(writer, &mut effects);
         self.reads.extend(effects.reads);
         self.events.push(event);
     }

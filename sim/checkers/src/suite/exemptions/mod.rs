@@ -144,7 +144,9 @@ impl<'a> PartitionView<'a> {
                 Some(record) => self.acked_record_gone(*record, SimTime::ZERO),
                 None => lost(offset),
             }),
-            Sighting::AbortedRead { offset } => lost(offset).or_else(|| self.loss_after(offset)),
+            Sighting::AbortedRead { offset } => lost(offset)
+                .or_else(|| self.loss_after(offset))
+                .or_else(|| self.transaction_at(Checker::AbortedRead, offset)),
         }
     }
 

@@ -7,7 +7,7 @@ use super::PartitionView;
 use crate::evidence::Exemption;
 use crate::history::PartitionIndex;
 use crate::suite::Checkers;
-use crate::transactions::{Fate, Outcome};
+use crate::transactions::{Fate, Outcome, ended_by_late_request};
 use crate::{Checker, ExemptionKind};
 
 impl Checkers {
@@ -17,6 +17,11 @@ impl Checkers {
 }
 
 impl PartitionView<'_> {
+    /// Exempts a finding about the record at `offset`, if that belongs to a known transaction.
+    pub(in crate::suite) fn transaction_at(self, checker: Checker, offset: i64) -> Option<Exemption> {
+        self.transaction(checker, offset, &self.checkers.transactions.outcome(self.index()?, offset)?)
+    }
+
     pub(super) fn transaction(self, checker: Checker, offset: i64, outcome: &Outcome) -> Option<Exemption> {
         let ended_by_another = || {
             let commits = outcome.marker?.1;
@@ -52,6 +57,8 @@ impl PartitionView<'_> {
             (outcome.fate, outcome.marker),
             (Fate::Aborted, Some((_, true))) | (Fate::Committed, Some((_, false)))
         );
+        // Real nodes do not show their markers.
+        let unseen_marker = || self.late_end(outcome).filter(|_| self.checkers.real_nodes.is_some());
         // The drop removed the record itself, or the marker that ended it.
         let dropped = || {
             self.committed_loss(|dropped| {
@@ -60,6 +67,7 @@ impl PartitionView<'_> {
             })
         };
         (self.shared_epoch(outcome).filter(|_| contradicts))
+            .or_else(unseen_marker)
             .or_else(dropped)
             .or_else(|| self.marker_deleted(offset))
             .or_else(|| self.checkers.transaction_log_loss(&outcome.id, outcome.since))
@@ -91,6 +99,9 @@ impl PartitionView<'_> {
 
     /// Below `transaction.version` 2 a producer keeps its epoch, so a late request can end its next transaction.
     fn shared_epoch(self, outcome: &Outcome) -> Option<Exemption> {
+        if outcome.unanswered_end.is_some() {
+            return self.late_end(outcome);
+        }
         let (offset, commits) =
             outcome.marker.filter(|_| self.checkers.settings.shared_transaction_epochs)?;
         Some(ExemptionKind::SharedTransactionEpoch.because(format!(
@@ -98,6 +109,10 @@ impl PartitionView<'_> {
             if commits { "committed" } else { "aborted" },
             outcome.id
         )))
+    }
+
+    fn late_end(self, outcome: &Outcome) -> Option<Exemption> {
+        outcome.unanswered_end.map(|began| ended_by_late_request(&self.clock().format(began)))
     }
 
     /// Returns the exemption for a record whose marker was compacted away before a replica had fetched it.

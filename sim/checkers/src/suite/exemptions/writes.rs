@@ -9,7 +9,6 @@ use crate::history::Message;
 use crate::ledger::{Writer, WriterKind};
 use crate::program::AckedRecord;
 use crate::replicas::terms::epoch_at;
-use crate::transactions::CommittedWrite;
 use crate::{Checker, ExemptionKind};
 
 fn acks_one(writer: &str, acks: i16) -> Option<Exemption> {
@@ -76,12 +75,6 @@ impl PartitionView<'_> {
             return state.copies().total_loss_exemption(offset, self.durability(), self.clock());
         }
         Some(acks_one(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
-    }
-
-    /// Exempts a program's record that the log does not have as committed, although its transaction was committed.
-    pub(in crate::suite) fn aborted_write(self, offset: i64, write: &CommittedWrite) -> Option<Exemption> {
-        let outcome = self.checkers.transactions.outcome_of_write(self.index()?, offset, write);
-        self.transaction(Checker::LostWrite, offset, &outcome).or_else(|| write.late_end.clone())
     }
 
     /// Returns why a program's record may no longer be at its offset. Faults before `since` do not count.

@@ -8,6 +8,7 @@ use wire::TopicPartition;
 use world::ProcId;
 
 use super::{Checkers, by_offset};
+use crate::Checker;
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
 use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
@@ -165,7 +166,7 @@ impl Checkers {
         let judge = |offset| {
             let of_transaction = match self.absence(at, entry, offset, programs) {
                 Some(Absence::ReusedSequence) => return None,
-                Some(Absence::InTransaction(write)) => view.aborted_write(offset, write),
+                Some(Absence::InTransaction) => view.transaction_at(Checker::LostWrite, offset),
                 Some(Absence::Unexplained) | None => None,
             };
             of_transaction
@@ -195,14 +196,14 @@ impl Checkers {
     }
 
     /// Returns what the frames show about a program's record, if the log has no such content.
-    fn absence<'a>(
+    fn absence(
         &self,
         at: PartitionIndex,
         entry: &Entry,
         offset: i64,
-        programs: Option<&'a ProgramWrites>,
-    ) -> Option<&'a Absence> {
-        programs?.get(&self.program_key(at, entry.writer))?.gone.get(&(offset, entry.retry_at?))
+        programs: Option<&ProgramWrites>,
+    ) -> Option<Absence> {
+        programs?.get(&self.program_key(at, entry.writer))?.gone.get(&(offset, entry.retry_at?)).copied()
     }
 
     fn program_key(&self, at: PartitionIndex, writer: ProcId) -> (Arc<str>, TopicPartition) {
