@@ -214,21 +214,16 @@ fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario(
     let output = highwater(dir.path(), "audit saved.json -q --junit a.xml --sarif a.sarif --html pages");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.starts_with("Difference (approximation): k.yaml:4: Kafka 3.5 with ZooKeeper"), "{text}");
-    assert!(
-        text.ends_with(
-            "CONDITIONAL PASS: 14 runs; 1 difference from the real cluster; presumes a cluster that starts\n"
-        ),
-        "{text}"
-    );
-    assert_eq!(output.status.code(), Some(0));
+    assert!(text.ends_with("UNDECIDED: 14 runs; 1 difference from the real cluster\n"), "{text}");
+    assert_eq!(output.status.code(), Some(7));
     for file in ["a.xml", "a.sarif", "pages/index.html"] {
         let content = std::fs::read_to_string(dir.path().join(file)).unwrap();
-        assert!(content.contains("CONDITIONAL PASS") && content.contains("with ZooKeeper"), "{content}");
+        assert!(content.contains("UNDECIDED") && content.contains("with ZooKeeper"), "{content}");
     }
 
     let strict = highwater(dir.path(), "audit k.yaml --json --strict");
     let report: Value = serde_json::from_slice(&strict.stdout).unwrap();
-    assert_eq!((strict.status.code(), &report["verdict"]), (Some(7), &json!("conditional")));
+    assert_eq!((strict.status.code(), &report["verdict"]), (Some(7), &json!("incomplete")));
     assert_eq!(report["differences"][0]["line"], 4);
     let run = String::from_utf8(highwater(dir.path(), "run saved.json --seed 1").stdout).unwrap();
     assert!(run.contains("1 difference from the real cluster") && run.contains("with ZooKeeper"), "{run}");

@@ -249,7 +249,7 @@ fn merged_shards_have_the_digest_of_the_full_sweep() {
     std::fs::write(c, text.clone() + &other).unwrap();
     let mixed = sweep(&["--merge", a, b, c]);
     assert!(
-        mixed.status.code() == Some(2) && stderr(&mixed).contains("different results in two builds"),
+        mixed.status.code() == Some(2) && stderr(&mixed).contains("run all parts with the same build"),
         "{}",
         stderr(&mixed)
     );

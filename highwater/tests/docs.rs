@@ -232,6 +232,7 @@ fn documented_exit_codes_match_the_verdicts() {
         Verdict::Liveness,
         Verdict::Nondeterministic,
         Verdict::Crash,
+        Verdict::Undecided,
     ] {
         assert!(page.contains(&format!("\n| {} | ", verdict.exit_code())), "{verdict:?}");
     }

@@ -74,6 +74,8 @@ mod test_cluster;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod test_command;
 mod ui;
+#[cfg(target_os = "linux")]
+mod undone_work;
 mod up;
 mod upgrade;
 mod verdict_first;

@@ -179,7 +179,7 @@ fn matrix_measures_the_changed_scenario() {
 fn page_shows_the_changed_run() {
     let folder = Folder::new();
     let run = "a.json --seed 3 --variant single --set acks=1";
-    assert!(folder.run(&format!("page {run} --films-only --html a.html"), 0).contains("EXPECTATION NOT MET"));
+    assert!(folder.run(&format!("page {run} --films-only --html a.html"), 1).contains("EXPECTATION NOT MET"));
 
     folder.run(&format!("run {run} --film film.json --quiet"), 1);
     folder.run("page film.json --films-only --out b.html", 0);

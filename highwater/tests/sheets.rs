@@ -111,9 +111,9 @@ fn a_sheet_with_a_failed_command_says_so_last_and_exits_with_0() {
         .unwrap();
     let (code, printed) = highwater(&folder, &["shell", "lab.md"]);
     let summary = "\n2 commands\n1 failed: line 2\n1 in the text, not followed: line 6\n\
-                   warning: this check is incomplete; give each instruction that was not followed a code block\n\
-                   warning: 1 command did not succeed; check that the sheet intends this\n";
-    assert!(code == Some(0) && printed.ends_with(summary), "{printed}");
+                   help: give each instruction that was not followed a code block\n\
+                   help: if the sheet intends a failure, end that command with # may fail\n";
+    assert!(code == Some(1) && printed.ends_with(summary), "{printed}");
 }
 
 #[test]

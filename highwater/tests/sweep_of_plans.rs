@@ -89,7 +89,7 @@ fn a_merge_notices_every_missing_line_and_other_options() {
     }
     let merge = |rest: &str| project.highwater(&format!("{SWEEP} --merge 2.jsonl {rest}"));
     merge("1.jsonl").assert(0, &["PASS all "]);
-    merge("2.jsonl").assert(2, &["shard 1/2 is missing", "UNFINISHED"]);
+    merge("2.jsonl").assert(2, &["shard 1/2 is missing", "UNDECIDED"]);
     for other in ["--faults kill", "--seeds 1..2", "--no-shortcuts", "--set acks=all"] {
         merge(&format!("1.jsonl {other}")).assert(2, &["for other plans"]);
     }
@@ -114,7 +114,7 @@ fn a_search_that_is_cut_short_claims_only_what_it_has_finished() {
     assert_eq!(answers(&stopped, "checks")[0]["survives"], 0);
 
     let late = project.highwater("sweep orders.json --max-faults 3 --budget 1ms --junit j.xml");
-    late.assert(7, &["UNFINISHED", "not complete even for 1 fault"]);
+    late.assert(7, &["UNDECIDED", "not complete even for 1 fault"]);
     assert!(!late.text().contains("survives"), "{late:?}");
     assert!(project.read("j.xml").contains("<failure"));
 }

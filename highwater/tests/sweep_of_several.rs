@@ -111,8 +111,10 @@ fn a_budget_that_runs_out_fails_every_suite() {
     let project = project();
     let sweep =
         project.highwater("sweep all/b.json loss.json --seeds 1..1000000 --budget 1ms --junit j.xml -q");
-    sweep.assert(7, &["UNFINISHED"]);
-    assert_eq!(project.read("j.xml").matches("type=\"unfinished\"").count(), 2);
+    sweep.assert(7, &["UNDECIDED"]);
+    let junit = project.read("j.xml");
+    let suites = junit.split("<testsuite ").skip(1);
+    assert_eq!(suites.filter(|suite| suite.contains("type=\"unfinished\"")).count(), 2, "{junit}");
 }
 
 #[test]
@@ -148,7 +150,7 @@ fn a_link_to_a_folder_is_reported_as_skipped() {
     let project = Project::with(&[("own/a.json", expects_leader(1)), ("shared/b.json", expects_leader(2))]);
     project.link("own/shared", "../shared");
     let sweep = project.highwater("sweep own --seeds 1..1 -q --github");
-    sweep.assert(0, &["in 1 scenario, seeds 1..1, 1 path skipped", "::warning file=own/shared,"]);
+    sweep.assert(7, &["in 1 scenario, seeds 1..1, 1 path skipped", "::error file=own/shared,"]);
 
     // What is named is swept, so nothing is left to report.
     let named = project.highwater("sweep own own/shared --seeds 1..1 -q");

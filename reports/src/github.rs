@@ -3,22 +3,25 @@
 
 use std::fmt::Write;
 
-use crate::ci::Suite;
+use crate::Verdict;
+use crate::ci::{self, Suite};
 use crate::plain::sanitize;
 
-/// Returns one `::error` command per failure, one `::warning` per warning, and the summary as a `::notice`.
-pub fn annotations(suite: &Suite) -> String {
+/// Returns one `::error` command per failure, one `::warning` per warning, and each summary as a `::notice`.
+pub fn annotations(suites: &[Suite]) -> String {
+    let whole = ci::verdict(suites);
+    suites.iter().map(|suite| of_suite(suite, whole)).collect()
+}
+
+fn of_suite(suite: &Suite, whole: Verdict) -> String {
     let mut lines = String::new();
-    for case in &suite.cases {
-        let (level, failures) = case.outcome.remarks();
+    for (_, level, remark) in ci::annotated(suite, whole) {
         let level = if level == "note" { "notice" } else { level };
-        for failure in failures {
-            let file = escape_property(&failure.file_in(suite).replace(std::path::MAIN_SEPARATOR, "/"));
-            let title = escape_property(&failure.message);
-            let text = failure.text();
-            let text = escape_data(if text.is_empty() { &failure.message } else { &text });
-            let _ = writeln!(lines, "::{level} file={file},line={},title={title}::{text}", failure.line);
-        }
+        let file = escape_property(&suite.file_of(remark).replace(std::path::MAIN_SEPARATOR, "/"));
+        let title = escape_property(&remark.message);
+        let text = remark.text();
+        let text = escape_data(if text.is_empty() { &remark.message } else { &text });
+        let _ = writeln!(lines, "::{level} file={file},line={},title={title}::{text}", remark.line);
     }
     if let Some(summary) = &suite.summary {
         let _ = writeln!(lines, "::notice title={}::{}", escape_property(&suite.name), escape_data(summary));
@@ -41,7 +44,7 @@ fn escape_property(text: &str) -> String {
 mod tests {
     #[test]
     fn one_annotation_per_failure() {
-        let text = super::annotations(&crate::ci::example());
+        let text = super::annotations(&[crate::ci::example()]);
         assert_eq!(text.lines().count(), 2);
         assert_eq!(
             text.lines().next(),

@@ -1,12 +1,14 @@
 //! JUnit XML, as read by Jenkins, GitLab and other CI systems.
 
-use crate::ci::{Case, Failure, Outcome, Suite};
+use crate::ci::{Level, Suite};
 use crate::plain::{sanitize, sanitize_line};
+use crate::{Check, Remark, Verdict};
 
 /// Serializes the suites as one JUnit XML document.
 pub fn document(suites: &[Suite]) -> String {
-    let [tests, skipped, failures, errors] = counts(suites);
-    let elements: String = suites.iter().map(suite).collect();
+    let whole = crate::ci::verdict(suites);
+    let [tests, skipped, failures, errors] = counts(suites, whole);
+    let elements: String = suites.iter().map(|it| suite(it, whole)).collect();
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
 <testsuites name="highwater" tests="{tests}" skipped="{skipped}" failures="{failures}" errors="{errors}">
@@ -16,20 +18,21 @@ pub fn document(suites: &[Suite]) -> String {
 }
 
 /// Returns the numbers of all cases, and of those that were skipped, have failed, and had an error.
-fn counts(suites: &[Suite]) -> [usize; 4] {
-    let cases = || suites.iter().flat_map(|suite| &suite.cases);
-    let count = |tag| cases().filter(|case| child_tag(&case.outcome) == Some(tag)).count();
+fn counts(suites: &[Suite], whole: Verdict) -> [usize; 4] {
+    let cases = || suites.iter().flat_map(|suite| &suite.checks);
+    let count = |tag| cases().filter(|check| child_tag(check, whole) == Some(tag)).count();
     [cases().count(), count("skipped"), count("failure"), count("error")]
 }
 
-fn suite(suite: &Suite) -> String {
-    let [tests, skipped, failures, errors] = counts(std::slice::from_ref(suite));
+fn suite(suite: &Suite, whole: Verdict) -> String {
+    let [tests, skipped, failures, errors] = counts(std::slice::from_ref(suite), whole);
     let name = attribute(&suite.name);
     let time = time(suite.seconds);
 
     let summary =
         suite.summary.iter().map(|text| format!("        <system-out>{}</system-out>\n", escape(text)));
-    let children: String = suite.cases.iter().map(|c| case(suite, c)).chain(summary).collect();
+    let children: String =
+        suite.checks.iter().map(|check| case(suite, check, whole)).chain(summary).collect();
     let content =
         if children.is_empty() { "/>".to_owned() } else { format!(">\n{children}    </testsuite>") };
     format!(
@@ -39,33 +42,37 @@ fn suite(suite: &Suite) -> String {
 }
 
 /// Returns the name of the element inside a `testcase`, if it has one.
-fn child_tag(outcome: &Outcome) -> Option<&'static str> {
-    match outcome {
-        Outcome::Passed => None,
-        Outcome::Warned(_) | Outcome::Accepted { .. } => Some("system-out"),
-        Outcome::Skipped(_) => Some("skipped"),
-        Outcome::Failed(failures) if failures.iter().any(|f| f.error) => Some("error"),
-        Outcome::Failed(_) => Some("failure"),
+fn child_tag(check: &Check, whole: Verdict) -> Option<&'static str> {
+    match Level::of(check, whole) {
+        Level::Passed => (!check.remarks.is_empty()).then_some("system-out"),
+        Level::Skipped => Some("skipped"),
+        Level::Failed if check.remarks.iter().any(|remark| remark.error) => Some("error"),
+        Level::Failed => Some("failure"),
     }
 }
 
-fn case(suite: &Suite, case: &Case) -> String {
-    let (name, class, time) = (attribute(&case.name), attribute(&suite.name), time(case.seconds));
+fn case(suite: &Suite, check: &Check, whole: Verdict) -> String {
+    let (name, class, time) = (attribute(&check.name), attribute(&suite.name), time(check.seconds));
     let start = format!("        <testcase name={name} classname={class} time={time}");
-    let tag = child_tag(&case.outcome).unwrap_or_default();
-    let child = match &case.outcome {
-        Outcome::Passed => return start + "/>\n",
-        Outcome::Warned(remark) | Outcome::Accepted { remark, .. } => {
-            format!("<{tag}>{}</{tag}>", escape(&remark.text()))
+    let Some(tag) = child_tag(check, whole) else { return start + "/>\n" };
+
+    let child = match Level::of(check, whole) {
+        Level::Passed => format!("<{tag}>{}</{tag}>", escape(&check.remarks[0].text())),
+        Level::Skipped => {
+            let reason = check.excuse.as_ref().unwrap_or_else(|| &check.remarks[0].message);
+            format!("<{tag} message={}/>", attribute(reason))
         }
-        Outcome::Skipped(reason) => format!("<{tag} message={}/>", attribute(reason)),
-        Outcome::Failed(failures) => {
-            let summary =
-                |f: &Failure| format!(" message={} type={}", attribute(&f.message), attribute(&f.rule));
-            let summary = failures.first().map(summary).unwrap_or_default();
-            let text = |f: &Failure| format!("{}:{}: {}\n{}", f.file_in(suite), f.line, f.message, f.text());
-            let texts: Vec<String> = failures.iter().map(text).collect();
-            format!("<{tag}{summary}>{}</{tag}>", escape(&texts.join("\n\n")))
+        Level::Failed => {
+            let Remark { message, rule, .. } = &check.remarks[0];
+            let text =
+                |it: &Remark| format!("{}:{}: {}\n{}", suite.file_of(it), it.line, it.message, it.text());
+            let texts = Vec::from_iter(check.remarks.iter().map(text)).join("\n\n");
+            format!(
+                "<{tag} message={} type={}>{}</{tag}>",
+                attribute(message),
+                attribute(rule),
+                escape(&texts)
+            )
         }
     };
     format!("{start}>\n            {child}\n        </testcase>\n")
@@ -92,13 +99,11 @@ pub fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::ci::Outcome;
-
     #[test]
     fn control_characters_are_escaped() {
         let mut suite = crate::ci::example();
         suite.name = "a\tb".to_owned();
-        let Outcome::Failed(failures) = &mut suite.cases[1].outcome else { panic!() };
+        let failures = &mut suite.checks[1].remarks;
         failures[0].message = "two\nlines".to_owned();
         failures[0].detail = "id\tname\n1\t\u{1b}[31mred\u{fffe} ]]>".to_owned();
         let text = super::document(&[suite]);
@@ -111,7 +116,7 @@ mod tests {
     fn a_suite_without_cases_is_an_empty_element() {
         let mut suite = crate::ci::example();
         (suite.name, suite.seconds) = ("'a\"".to_owned(), f64::NAN);
-        suite.cases.clear();
+        suite.checks.clear();
         let expected = r#"<?xml version="1.0" encoding="UTF-8"?>
 <testsuites name="highwater" tests="0" skipped="0" failures="0" errors="0">
     <testsuite name="&apos;a&quot;" tests="0" skipped="0" errors="0" failures="0" time="0.000"/>

@@ -1,14 +1,15 @@
 //! The result of a run as data, and its output formats for terminals, scripts and CI systems.
 //!
 //! The simulator fills in a [`RunReport`], which this crate only reads. [`json::document`] builds the output
-//! of `highwater run --json` and [`terminal::render`] the human-readable report. [`ci`] turns a report into
-//! test cases, which [`junit`], [`github`] and [`sarif`] serialize.
+//! of `highwater run --json` and [`terminal::render`] the human-readable report. Every command lists what
+//! it was asked for as [`Check`]s. They give its verdict, and [`junit`], [`github`] and [`sarif`] serialize them.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod answer;
 mod cause;
 pub mod chart;
+mod check;
 pub mod ci;
 pub mod condense;
 pub mod coverage;
@@ -26,6 +27,7 @@ mod program;
 pub mod proof;
 mod related;
 pub mod replay;
+mod run_checks;
 pub mod sarif;
 pub mod scope;
 pub mod snapshot;
@@ -42,6 +44,7 @@ use std::collections::BTreeMap;
 
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CauseKind, CausingStep, Setting};
+pub use check::{Check, Remark};
 pub use invariant::{
     Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
     Side, invariant_title,

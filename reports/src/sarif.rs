@@ -6,23 +6,23 @@ use std::path::{Component, Path, Prefix};
 
 use serde_json::{Value, json};
 
-use crate::Verdict;
 use crate::ci::{
-    AUDIT_FINDING, CRASH_WARNING, DIFFERENCE_WARNING, Failure, Outcome, RETRIABLE_CRASH_WARNING,
-    SKIPPED_WARNING, Suite, UNREACHED_INVARIANT, UNREAD_WARNING, UNUSED_ENTRY_WARNING,
+    self, AUDIT_FINDING, CRASH_WARNING, DIFFERENCE, RETRIABLE_CRASH_WARNING, SKIPPED, Suite,
+    UNREACHED_INVARIANT, UNREAD, UNUSED_ENTRY_WARNING,
 };
 use crate::plain::sanitize;
+use crate::{Check, Remark, Verdict};
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
 /// and warning. GitHub takes only one run from an upload, so all suites share it.
 pub fn document(suites: &[Suite], version: &str) -> Value {
     let (mut rules, mut results) = (BTreeMap::new(), Vec::new());
-    for (suite, case) in suites.iter().flat_map(|suite| suite.cases.iter().map(move |case| (suite, case))) {
-        let (level, remarks) = case.outcome.remarks();
-        for remark in remarks {
-            rules.insert(remark.rule.as_str(), rule(&remark.rule, &case.outcome));
+    let whole = ci::verdict(suites);
+    for suite in suites {
+        for (check, level, remark) in ci::annotated(suite, whole) {
+            rules.insert(remark.rule.as_str(), rule(&remark.rule, check));
             let mut result = result(suite, level, remark);
-            if let Outcome::Accepted { reason, .. } = &case.outcome {
+            if let Some(reason) = &check.excuse {
                 result["suppressions"] =
                     json!([{ "kind": "external", "status": "accepted", "justification": sanitize(reason) }]);
             }
@@ -50,13 +50,14 @@ pub fn document(suites: &[Suite], version: &str) -> Value {
 const REPRODUCE: &str = "Run the command after \"Reproduce with\" to see the timeline of the run.";
 
 /// Builds a rule. GitHub shows its description as the title of an alert, and its help below the message.
-fn rule(id: &str, outcome: &Outcome) -> Value {
-    let (title, help) = match (outcome, describe(id)) {
-        (Outcome::Warned(_), _) if [CRASH_WARNING, RETRIABLE_CRASH_WARNING].contains(&id) => (
+fn rule(id: &str, check: &Check) -> Value {
+    let is_warning = check.verdict == Verdict::Pass && check.excuse.is_none();
+    let (title, help) = match describe(id) {
+        _ if [CRASH_WARNING, RETRIABLE_CRASH_WARNING].contains(&id) => (
             "A program has crashed, and recovered".to_owned(),
             "The run passed. With --fail-on-crash, a crash under retriable faults fails a test.",
         ),
-        _ if id == UNREAD_WARNING => (
+        _ if id == UNREAD => (
             "Part of the audited cluster was not read".to_owned(),
             "The verdict does not cover it. Audit the rendered files or the running cluster.",
         ),
@@ -64,20 +65,20 @@ fn rule(id: &str, outcome: &Outcome) -> Value {
             "An accepted finding or difference no longer occurs".to_owned(),
             "Remove its entry, so that it cannot return unnoticed.",
         ),
-        (Outcome::Warned(_) | Outcome::Accepted { .. }, _) if id == DIFFERENCE_WARNING => (
+        _ if id == DIFFERENCE => (
             "The audited cluster differs from the real one".to_owned(),
-            "The verdict holds only if this makes no difference. Import the cluster, and correct the scenario.",
+            "Import the cluster and correct the scenario, or accept the difference.",
         ),
-        (Outcome::Warned(_), _) if id == SKIPPED_WARNING => (
+        _ if id == SKIPPED => (
             "A sweep has skipped something in a folder".to_owned(),
             "The verdict does not cover it. If it should, name it in the command.",
         ),
-        (Outcome::Warned(_), _) => (
+        _ if is_warning => (
             format!("A program has the risky habit {id}"),
             "The run passed, but another fault can break the guarantee. docs/programs.md lists the warnings.",
         ),
-        (_, Some((title, help))) => (title.to_owned(), help),
-        (_, None) => (
+        Some((title, help)) => (title.to_owned(), help),
+        None => (
             format!("The checker {id} found a violation"),
             "Run the command after \"Reproduce with\" for the explanation. docs/invariants.md lists the guarantees.",
         ),
@@ -95,7 +96,7 @@ fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
                 Some(("The scenario cannot be run", "Correct the file or the option that the message names."))
             }
             "unfinished" => Some((
-                "A sweep ended before all of its runs were complete",
+                "The command ended before all of its runs were complete",
                 "Raise --budget, choose fewer seeds, or merge the files of all shards.",
             )),
             AUDIT_FINDING => Some((
@@ -143,15 +144,15 @@ fn message(text: &str) -> Value {
     json!({ "text": text })
 }
 
-fn result(suite: &Suite, level: &str, failure: &Failure) -> Value {
+fn result(suite: &Suite, level: &str, remark: &Remark) -> Value {
     json!({
-        "ruleId": failure.rule,
+        "ruleId": remark.rule,
         "level": level,
-        "message": message(&format!("{}\n{}", failure.message, failure.text())),
+        "message": message(&format!("{}\n{}", remark.message, remark.text())),
         "locations": [{
             "physicalLocation": {
-                "artifactLocation": { "uri": uri(failure.file_in(suite)) },
-                "region": { "startLine": failure.line.max(1) },
+                "artifactLocation": { "uri": uri(suite.file_of(remark)) },
+                "region": { "startLine": remark.line.max(1) },
             },
         }],
     })
@@ -184,14 +185,14 @@ mod tests {
         let warning =
             crate::ProgramWarning { name: "weak-acks", text: "billing writes with acks=1.".to_owned() };
         let suite = super::Suite {
-            cases: vec![crate::ci::warning_case("billing", &warning, "")],
+            checks: vec![crate::run_checks::warning_check("billing", &warning, "")],
             ..crate::ci::example()
         };
         assert_eq!(
             super::document(std::slice::from_ref(&suite), "0.1.0")["runs"][0]["results"][0]["level"],
             "warning"
         );
-        assert!(crate::github::annotations(&suite).starts_with("::warning "));
+        assert!(crate::github::annotations(std::slice::from_ref(&suite)).starts_with("::warning "));
         let junit = crate::junit::document(&[suite]);
         assert!(
             junit.contains("<system-out>billing writes with acks=1.") && !junit.contains("<failure"),
@@ -228,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_refusal_names_no_checker_and_has_no_placeholder() {
-        let suite = crate::ci::invalid_scenario_suite("a.json", "error: expected {0} or {", None);
+        let suite = super::Suite::of_invalid_scenario("a.json", "error: expected {0} or {", None);
         let run = &super::document(&[suite], "0.1.0")["runs"][0];
         let rule = &run["tool"]["driver"]["rules"][0];
         assert_eq!(rule["shortDescription"]["text"], "The scenario cannot be run");

@@ -17,7 +17,11 @@ pub struct Scope {
     pub applied_faults: u64,
     /// The verbs of those faults.
     pub applied_verbs: BTreeSet<&'static str>,
+    /// The labels of their steps.
+    pub applied_steps: BTreeSet<String>,
     pub unapplied_faults: Vec<UnappliedFault>,
+    /// The faults that the user has written, in the order of their first runs.
+    pub fault_steps: Vec<FaultStep>,
     pub withheld_faults: WithheldFaults,
     pub idle: Vec<IdleClient>,
     /// The release of Apache Kafka on which the simulated nodes began, unless they were Highwater's.
@@ -48,6 +52,17 @@ impl Scope {
         let jars = self.kafka_jars.join(" and ");
         Some(if jars.is_empty() { versions } else { format!("{versions} with {jars}") })
     }
+}
+
+/// A step of the file that is a fault or `chaos`. The names of the fields are those of `sweep --jsonl`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultStep {
+    /// Its label without the round of a `repeat`, such as `4.2`.
+    pub step: String,
+    pub verb: String,
+    pub line: usize,
+    /// True if it has taken effect in any round.
+    pub applied: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -44,12 +44,13 @@ impl Verdict {
         match self {
             Verdict::Pass => 0,
             Verdict::Undecided => 1,
-            Verdict::Interrupted => 2,
-            Verdict::Expectation => 3,
-            Verdict::Liveness => 4,
-            Verdict::Violation => 5,
-            Verdict::Crash => 6,
-            Verdict::Nondeterministic => 7,
+            Verdict::Expectation => 2,
+            Verdict::Liveness => 3,
+            Verdict::Violation => 4,
+            Verdict::Crash => 5,
+            Verdict::Nondeterministic => 6,
+            // A script must learn of ^C whatever else has happened, so that it stops too.
+            Verdict::Interrupted => 7,
         }
     }
 
@@ -75,6 +76,11 @@ impl Verdict {
             Verdict::Undecided => "UNDECIDED",
             Verdict::Interrupted => "INTERRUPTED",
         }
+    }
+
+    /// Returns the verdict as the report of many runs prints it. They can fail in several ways at once.
+    pub fn word(self) -> &'static str {
+        if self.is_failure() { "FAIL" } else { self.label() }
     }
 
     /// Returns the process exit code for the verdict.

@@ -4,7 +4,7 @@ use shell::{Sheet, Shell};
 
 const NOT_FOLLOWED: &str = "in the text, not followed";
 const DESCRIPTION: &str = "about a broker, taken as description";
-const WARNING: &str = "warning: this check is incomplete";
+const WARNING: &str = "help: give each instruction";
 /// A block of three lines that changes no broker.
 const LOOK: &str = "```sh\npwd\n```\n";
 

@@ -4,7 +4,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use reports::ci::{Failure, Outcome, Suite};
+use reports::Remark;
+use reports::ci::Suite;
 
 use super::files;
 use crate::{Error, ErrorKind};
@@ -26,16 +27,15 @@ pub struct CiArgs {
 /// Returns the suite of a scenario that cannot be run, with a failure for each of its mistakes.
 fn invalid_suite(scenario: &Path, error: &Error) -> Suite {
     let text = anstream::adapter::strip_str(&error.message).to_string();
-    let mut suite = reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line());
-    if let Outcome::Failed(failures) = &mut suite.cases[0].outcome {
-        let first = failures[0].clone();
-        failures.extend(error.diagnostics().iter().skip(1).map(|other| Failure {
-            line: other.line,
-            message: other.message.clone(),
-            detail: other.help.clone().unwrap_or_default(),
-            ..first.clone()
-        }));
-    }
+    let mut suite = Suite::of_invalid_scenario(&scenario.display().to_string(), &text, error.line());
+    let failures = &mut suite.checks[0].remarks;
+    let first = failures[0].clone();
+    failures.extend(error.diagnostics().iter().skip(1).map(|other| Remark {
+        line: other.line,
+        message: other.message.clone(),
+        detail: other.help.clone().unwrap_or_default(),
+        ..first.clone()
+    }));
     suite
 }
 
@@ -79,8 +79,8 @@ impl CiArgs {
         code
     }
 
-    /// Writes the requested CI output.
-    pub fn write(&self, suites: &[Suite], json_on_stdout: bool) -> Result<(), String> {
+    /// Writes the requested CI output, and returns the exit code that the same checks give.
+    pub fn write(&self, suites: &[Suite], json_on_stdout: bool) -> Result<u8, String> {
         if let Some(path) = &self.junit {
             write(path, &reports::junit::document(suites))?;
         }
@@ -90,7 +90,7 @@ impl CiArgs {
             write(path, &(reports::plain::escape_workflow_commands_in_json(&text) + "\n"))?;
         }
         if self.github {
-            let lines: String = suites.iter().map(reports::github::annotations).collect();
+            let lines = reports::github::annotations(suites);
             if json_on_stdout {
                 // Bypass `out`, which would escape these workflow commands.
                 let _ = std::io::stderr().write_all(lines.as_bytes());
@@ -98,7 +98,7 @@ impl CiArgs {
                 super::out::print(&lines);
             }
         }
-        Ok(())
+        Ok(reports::ci::verdict(suites).exit_code())
     }
 }
 

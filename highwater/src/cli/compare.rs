@@ -9,9 +9,9 @@ use ::apache::compare::{
 };
 use ::apache::release::Source;
 use clap::{ArgGroup, Args};
-use reports::Verdict;
-use reports::ci::{Case, Failure, Outcome, Suite};
+use reports::ci::Suite;
 use reports::terminal::Verbosity;
+use reports::{Check, Remark, Verdict};
 use scenario::text::quote_path;
 use scenario::{Checker, Implementation, Scenario, ScenarioFile};
 use search::sweep::pool;
@@ -26,9 +26,6 @@ use super::groups::seeds::OneSeed;
 use super::input::Input;
 use super::programs::Permission;
 use super::{INTERRUPTED, apache, files, json, out, wait};
-
-/// The exit code if anything differs.
-const DIFFERS: u8 = 1;
 
 /// The most lines of one timeline in the text. The JSON and `--verbose` have all.
 const TIMELINE_LINES: usize = 10;
@@ -165,8 +162,7 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
         false => out::plain(&render(&comparison, args.reports.verbosity.level())),
     }
     let suite = suite(&comparison, file, &args.command(&original, seed), elapsed());
-    args.reports.ci.write(&[suite], args.reports.json)?;
-    Ok(if comparison.differences.is_empty() { 0 } else { DIFFERS })
+    args.reports.ci.write(&[suite], args.reports.json)
 }
 
 /// Checks that the nodes of one side support the scenario.
@@ -181,30 +177,37 @@ fn check(scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
     })
 }
 
-/// Returns a case for each release, with a failure for each outcome that differs.
+/// Returns a check for each release, with a remark for each outcome that differs.
 fn suite(comparison: &Comparison, file: &ScenarioFile, reproduce: &str, seconds: f64) -> Suite {
-    let case = |(index, release): (usize, &ReleaseRun)| {
+    let check = |(index, release): (usize, &ReleaseRun)| {
         let name = format!("Kafka {}", release.version);
         let differences =
             comparison.differences.iter().filter(|difference| difference.releases[index].differs);
-        let failures = Vec::from_iter(differences.map(|difference| Failure {
-            rule: Verdict::Expectation.name().to_owned(),
-            error: false,
-            file: None,
-            line: 1,
-            message: format!("{name} differs: {}", difference.subject),
+        let remarks = Vec::from_iter(differences.map(|difference| Remark {
             detail: format!("Highwater: {}\n{name}: {}", difference.core, difference.releases[index].value),
             reproduce: reproduce.to_owned(),
+            ..Remark::new(Verdict::Expectation.name(), format!("{name} differs: {}", difference.subject))
         }));
-        let outcome = if failures.is_empty() { Outcome::Passed } else { Outcome::Failed(failures) };
-        Case { name, seconds: 0.0, line: 1, outcome }
+
+        if !remarks.is_empty() {
+            Check::new(name, Verdict::Expectation, remarks)
+        } else if release.undecided > 0 {
+            let results = reports::plain::counted(release.undecided as u64, "result");
+            Check::undecided(
+                &name,
+                1,
+                format!("{name}: {results} not compared; more --core-seeds may decide"),
+            )
+        } else {
+            Check::held(name)
+        }
     };
     Suite {
         name: comparison.scenario.clone(),
         file: file.path.display().to_string(),
         seconds,
         summary: Some(results(comparison).trim_end().to_owned()),
-        cases: comparison.releases.iter().enumerate().map(case).collect(),
+        checks: comparison.releases.iter().enumerate().map(check).collect(),
     }
 }
 

@@ -5,11 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
+use reports::Verdict;
 use scenario::{ClientKind, Scenario, ScenarioFile};
 use search::matrix::cells::{Acks, Axes};
 use search::matrix::{Cell, measure, show};
 use search::sweep::plan::{self, Plan};
 use search::sweep::pool::{self, StopReason};
+use search::sweep::show::SweepInfo;
 
 use super::forecast::Forecast;
 use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};
@@ -17,7 +19,7 @@ use super::groups::nodes::KafkaArgs;
 use super::groups::reports::HEADING as REPORTS;
 use super::groups::seeds::ManySeeds;
 use super::programs::Permission;
-use super::{INTERRUPTED, UNFINISHED, apache, out};
+use super::{apache, out};
 
 /// The settings that the matrix varies, each with the option for its values.
 const AXES: [(&str, &str); 5] = [
@@ -191,11 +193,15 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
         let (seed, case) = work.seed_and_case(number);
         measure::measure(&work.cases[case].scenario, &producer, seed).map(|run| (case, seed, run))
     };
+    let mut made = 0;
     let ended = pool::run(plan.len(), run_one, jobs, args.seeds.budget, |(case, seed, run)| {
+        made += 1;
         cells[case].add(seed, run);
         if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
     .map_err(|error| error.to_string())?;
+    let ended = if ended == StopReason::Stopped { StopReason::OutputClosed } else { ended };
+
     let replay = |case: usize, seed: u64| plan.reproduce(seed, case);
     if args.json {
         out::json(&format!("{}\n", show::json(&plan.scenario, &plan.seeds, &cells, replay)));
@@ -204,9 +210,11 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
     } else {
         out::plain(&show::terminal(&cells, replay));
     }
-    Ok(match ended {
-        StopReason::Done | StopReason::Stopped | StopReason::OutputClosed => 0,
-        StopReason::OutOfTime => UNFINISHED,
-        StopReason::Interrupted => INTERRUPTED,
-    })
+
+    // A loss is what the matrix measures, so it fails nothing. A run that is left out of the figures makes them unsure.
+    let of_cell = |cell: &Cell| if cell.unfinished.is_some() { Verdict::Undecided } else { Verdict::Pass };
+    let info = SweepInfo { planned: plan.len(), ended, search: false, wall_seconds: 0.0 };
+    let missing = info.unfinished(made, &format!("{made} of {} runs were made", plan.len()));
+    missing.iter().flat_map(|check| &check.remarks).for_each(|gap| out::eprintln(&gap.message));
+    Ok(Verdict::of(cells.iter().map(of_cell).chain(missing.map(|check| check.verdict))).exit_code())
 }

@@ -65,8 +65,6 @@ use crate::write;
 
 /// Exit code for bad usage, or a file that cannot be read or written.
 pub const USAGE: u8 = 2;
-/// Exit code for a sweep that ended before all of its runs were complete.
-pub const UNFINISHED: u8 = 7;
 /// Exit code after ^C; the results so far are printed.
 pub const INTERRUPTED: u8 = 130;
 
@@ -101,12 +99,12 @@ enum Command {
     /// Find what your cluster loses, and how long it is down, when one part fails
     ///
     /// Exits with 0 without findings, with 1 with findings, and with 7 if --budget ended it early, a result is
-    /// undecided, or --strict rejects a conditional pass.
+    /// undecided, or a difference from the real cluster is not accepted.
     Audit(audit::AuditArgs),
     /// Run a scenario on Highwater and on versions of Apache Kafka, and show what differs
     ///
     /// Kafka runs once in the simulator. Its result differs only if none of many seeds of Highwater has it. Exits with
-    /// 0 if nothing differs, and with 1 otherwise.
+    /// 0 if all results are the same, with 1 if one differs, and with 7 if one is undecided.
     Compare(compare::CompareArgs),
     /// Measure the cost and benefit of durability settings over many seeds
     Matrix(matrix::MatrixArgs),

@@ -66,15 +66,15 @@ pub struct PageRuns {
     pub kafka: KafkaArgs,
 }
 
-/// Runs the scenarios and writes the page.
+/// Runs the scenarios and writes the page, also of runs that have failed.
 pub fn page(args: &PageArgs) -> Result<u8, String> {
-    let page = build_page(args)?;
+    let (page, verdict) = build_page(args)?;
     film::save(&args.out, page.as_bytes())?;
     out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), page.len() / 1000));
     if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
         print_missing_simulator("The page shows the runs but cannot modify them");
     }
-    Ok(0)
+    Ok(verdict.exit_code())
 }
 
 /// Prints what a file lacks because this binary has no simulator, and the command that adds one.
@@ -86,7 +86,8 @@ pub(super) fn print_missing_simulator(consequence: &str) {
     ));
 }
 
-fn build_page(args: &PageArgs) -> Result<String, String> {
+/// Also returns the worst verdict of the runs that were made for the page.
+fn build_page(args: &PageArgs) -> Result<(String, Verdict), String> {
     let PageRuns { changes, kafka, .. } = &args.runs;
     let has_changes = !changes.edits.is_empty() || changes.fail_on_loss || kafka.source().is_some();
     if has_changes && args.scenarios.is_empty() {
@@ -103,6 +104,7 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
     let scenarios = if args.scenarios.is_empty() && simulator.is_some() { &labs[..1] } else { scenarios };
 
     let mut films = Vec::new();
+    let mut verdicts = Vec::new();
     for path in scenarios {
         match read_film(path) {
             Some(Ok(_)) if has_changes => {
@@ -114,6 +116,8 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
             }
             Some(film) => {
                 films.push(film?);
+                // A film is only shown. The command that wrote it has given its verdict.
+                verdicts.push(Verdict::Pass);
                 if args.runs.seed.given.is_some() {
                     let path = path.display();
                     out::eprintln(&format!(
@@ -127,12 +131,13 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
                     .map_err(|error| error.message)?;
                 let recordings = record_films(&input, &args.runs)?;
                 print_failures(&recordings);
+                verdicts.extend(recordings.iter().map(|recording| recording.verdict));
                 films.extend(recordings.into_iter().map(|recording| recording.film));
             }
         }
     }
     let films: Vec<&str> = films.iter().map(String::as_str).collect();
-    Ok(::page::page(&films, simulator))
+    Ok((::page::page(&films, simulator), Verdict::of(verdicts)))
 }
 
 pub(super) fn read_simulator(path: &Path) -> Result<Vec<u8>, String> {

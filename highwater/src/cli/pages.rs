@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reports::ci::{Outcome, Suite};
+use reports::ci::Suite;
 use reports::{Proof, RunReport, outage};
 use scenario::Scenario;
 use search::sweep::plan::Plan;
@@ -161,13 +161,11 @@ pub fn list(pages: &[Page], overview: Option<&Path>) -> String {
 
 /// Adds the path of each page to the corresponding failure in the CI report.
 pub fn link_from_failures(pages: &[Page], suite: &mut Suite) {
-    for case in &mut suite.cases {
-        let Outcome::Failed(failures) = &mut case.outcome else { continue };
-        for failure in failures {
-            let page = pages.iter().find(|page| page.reproduce == failure.reproduce);
-            if let Some(file) = page.and_then(|page| page.file.as_ref().ok()) {
-                failure.detail = format!("{}\nPage: {}", failure.detail.trim_end(), file.display());
-            }
+    let failed = suite.checks.iter_mut().filter(|check| check.verdict != reports::Verdict::Pass);
+    for remark in failed.flat_map(|check| &mut check.remarks) {
+        let page = pages.iter().find(|page| page.reproduce == remark.reproduce);
+        if let Some(file) = page.and_then(|page| page.file.as_ref().ok()) {
+            remark.detail = format!("{}\nPage: {}", remark.detail.trim_end(), file.display());
         }
     }
 }

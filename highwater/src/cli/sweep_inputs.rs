@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use scenario::{text, tree};
 use search::sweep::plan::{self, Case, Member, Plan, Skipped};
 use sim::runner::RunError;
 
 use super::files::portable_path;
-use super::input::{FileKind, Input};
+use super::input::{FileKind, Input, has_cluster_extension};
 use super::sweep::SweepArgs;
 use super::{apache, out};
 use crate::{Error, ErrorKind};
@@ -44,7 +45,7 @@ pub fn find(named: &[PathBuf]) -> Result<Inputs, Refusals> {
             .map_err(|error| refuse(error.to_string(), "name the files instead"))?;
         if found.is_empty() {
             warn_of_skipped(&skipped);
-            let help = "a sweep takes the files that end in .json, also from the folders inside it";
+            let help = "a sweep takes the files that have a scenario, also from the folders inside it";
             return Err(refuse("this folder has no scenario".to_owned(), help));
         }
         paths.extend(found);
@@ -57,6 +58,10 @@ pub fn find(named: &[PathBuf]) -> Result<Inputs, Refusals> {
     // What one folder skips may be named by another argument.
     seen.extend(named.iter().map(identity));
     skipped.retain(|skipped| seen.insert(identity(&skipped.path)));
+    for link in skipped.iter_mut().filter(|skipped| skipped.path.is_dir()) {
+        let is_swept = |found: Vec<PathBuf>| found.iter().all(|path| seen.contains(&identity(path)));
+        link.hides_scenario = !scenarios_in(&link.path, &mut Vec::new()).is_ok_and(is_swept);
+    }
     warn_of_skipped(&skipped);
     Ok(Inputs { paths, skipped })
 }
@@ -85,16 +90,34 @@ fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Ve
             found.extend(scenarios_in(&path, skipped)?);
         } else if path.is_dir() {
             // A link is not followed, since it may lead in a circle.
-            skipped.push(Skipped { path, reason: "is a link to a folder" });
-        } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
-            match FileKind::of_path(&path) {
-                // What cannot be read may be a broken scenario, which must not pass unnoticed.
-                FileKind::Scenario | FileKind::ScenarioInYaml | FileKind::Unknown => found.push(path),
-                _ => skipped.push(Skipped { path, reason: "is not a scenario" }),
-            }
+            skipped.push(Skipped { path, reason: "is a link to a folder", hides_scenario: false });
+        } else if may_be_scenario(&path) {
+            found.push(path);
+        } else if has_json_name(&path) {
+            skipped.push(Skipped { path, reason: "is not a scenario", hides_scenario: false });
         }
     }
     Ok(found)
+}
+
+fn may_be_scenario(path: &Path) -> bool {
+    // Source code that begins with a comment can look like a scenario with a syntax error.
+    let is_json = || {
+        let text = text::read_bytes(path).ok().and_then(|bytes| text::decode(bytes).ok());
+        text.is_some_and(|text| tree::parse(&text).is_ok())
+    };
+    match FileKind::of_path(path) {
+        FileKind::Scenario => has_json_name(path) || is_json(),
+        FileKind::ScenarioInYaml => has_json_name(path) || has_cluster_extension(path),
+        // What cannot be read may be a broken scenario, which must not pass unnoticed.
+        FileKind::Unknown => has_json_name(path),
+        _ => false,
+    }
+}
+
+fn has_json_name(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["json", "jsonc", "json5"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// Loads the scenarios and plans their runs. The files are in the order of the plan's members.

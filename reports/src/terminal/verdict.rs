@@ -13,7 +13,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
     let word = report.verdict_label();
     let style = match report.verdict {
         Verdict::Pass if report.violations.is_empty() && gaps.is_empty() => GOOD.bold(),
-        Verdict::Pass => CAUTION.bold(),
+        Verdict::Pass | Verdict::Undecided => CAUTION.bold(),
         _ => BAD.bold(),
     };
     wrapped(

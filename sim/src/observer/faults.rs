@@ -105,6 +105,7 @@ impl super::Observer {
             } else {
                 scope.applied_faults += 1;
                 scope.applied_verbs.insert(verb.word());
+                scope.applied_steps.insert(step);
             }
         }
         scope

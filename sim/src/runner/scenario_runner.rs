@@ -85,7 +85,7 @@ pub struct ScenarioRunner {
     pub(super) snapshots: Snapshots,
     pub(super) replay: Replay,
     pub(super) checkpoint: CheckpointState,
-    plan: Arc<Vec<PlannedStep>>,
+    pub(super) plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
     /// The label and the path of the current step.
     pub(super) label: String,

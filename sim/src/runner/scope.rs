@@ -1,7 +1,9 @@
 //! Finds what a run has not tested: faults without an effect, and clients that achieved nothing.
 
+use std::collections::BTreeSet;
+
 use reports::RunReport;
-use reports::scope::{IdleClient, Scope, Unapplied, UnappliedFault, Work};
+use reports::scope::{FaultStep, IdleClient, Scope, Unapplied, UnappliedFault, Work};
 use scenario::{Client, ClientKind, Scenario, Target, Verb};
 
 use super::ScenarioRunner;
@@ -12,6 +14,7 @@ impl ScenarioRunner {
     /// Returns the scope of a report whose other parts are complete.
     pub(super) fn scope(&self, probe: &impl ClusterProbe, report: &RunReport) -> Scope {
         let mut scope = self.observer.fault_scope(probe.world());
+        scope.fault_steps = self.fault_steps(&scope);
         scope.withheld_faults.clone_from(&self.withheld_faults);
         scope.kafka_version =
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
@@ -43,6 +46,34 @@ impl ScenarioRunner {
             *reason = self.scenario.secrets.hide_known(reason).into_owned();
         }
         scope
+    }
+
+    /// Returns the user's steps whose faults have been counted in `scope`. All rounds of a `repeat` are one step.
+    fn fault_steps(&self, scope: &Scope) -> Vec<FaultStep> {
+        if self.scenario.is_generated {
+            return Vec::new();
+        }
+
+        let unapplied = BTreeSet::from_iter(scope.unapplied_faults.iter().map(|fault| &fault.step));
+        let mut steps: Vec<FaultStep> = Vec::new();
+        for planned in self.plan.iter() {
+            let applied = scope.applied_steps.contains(&planned.label);
+            if !applied && !unapplied.contains(&planned.label) {
+                continue;
+            }
+
+            let step = planned.label.split_once(' ').map_or(planned.label.as_str(), |(step, _)| step);
+            match steps.iter_mut().find(|known| known.step == step) {
+                Some(known) => known.applied |= applied,
+                None => steps.push(FaultStep {
+                    step: step.to_owned(),
+                    verb: planned.step.verb.kind().word().to_owned(),
+                    line: planned.step.line,
+                    applied,
+                }),
+            }
+        }
+        steps
     }
 
     /// Warns of the nodes, the poisoned messages and the inputs of consumers that a complete run has never used.

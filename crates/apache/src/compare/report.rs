@@ -303,6 +303,8 @@ impl Outcomes {
             // All other faults are applied.
             applied_faults: _,
             applied_verbs: _,
+            applied_steps: _,
+            fault_steps: _,
             // Both runs have fixed steps in place of chaos.
             withheld_faults: _,
             // These describe the nodes and the scenario.

@@ -8,7 +8,6 @@ pub mod shared_state;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::Verdict;
 use search::sweep::plan::Plan;
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
@@ -176,7 +175,7 @@ impl Results {
     }
 
     pub fn has_failure(&self) -> bool {
-        self.totals.worst() != Verdict::Pass
+        self.totals.worst().is_failure()
     }
 
     /// Returns true if all runs have passed, but none has had a fault.

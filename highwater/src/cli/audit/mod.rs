@@ -13,8 +13,7 @@ use scenario::text::{quote_argument, quote_path};
 use scenario::{Duration, Scenario, ScenarioFile, units};
 use search::audit::show::{Summary, headline};
 use search::audit::{
-    AcceptedEntries, Audit, AuditError, AuditVerdict, Diagnosis, Fault, Measurement, Origins, Probe, Results,
-    Sample,
+    AcceptedEntries, Audit, AuditError, Diagnosis, Fault, Measurement, Origins, Probe, Results, Sample,
 };
 use search::sweep::pool::{self, StopReason};
 use search::sweep::seeds::SeedSet;
@@ -30,7 +29,7 @@ use super::input::{FileKind, Input};
 use super::overview::audit::{Pages, overview};
 use super::sweep::progress_bar;
 use super::ticker::Ticker;
-use super::{INTERRUPTED, UNFINISHED, files, film, import, out, pages};
+use super::{files, film, import, out, pages};
 use crate::{Error, ErrorKind, source};
 
 /// The most findings for which `--html` writes a page.
@@ -60,7 +59,7 @@ pub struct AuditArgs {
     /// use none; may be repeated
     #[arg(long, value_name = "FAULT,…", alias = "without")]
     pub skip: Vec<String>,
-    /// Exit with 7 instead of 0 after a conditional pass, which has differences that highwater-accepted.json does not list
+    /// Exit with 7 if there are differences that highwater-accepted.json does not list; this is the default
     #[arg(long)]
     pub strict: bool,
     /// Run only this fault with the first seed, and show the run
@@ -272,8 +271,7 @@ fn command_for_rendered(args: &AuditArgs, audit: &Audit) -> String {
     let mut inputs = vec![PathBuf::from("-")];
     inputs.extend(args.files.iter().filter(is_description).cloned());
 
-    let line = command(&AuditArgs { files: inputs, cluster: None, ..args.clone() }, audit);
-    if args.strict { line + " --strict" } else { line }
+    command(&AuditArgs { files: inputs, cluster: None, ..args.clone() }, audit)
 }
 
 /// Shows one run, and what the audit makes of it.
@@ -311,8 +309,8 @@ fn replay(args: &AuditArgs, sample: &Sample, fault: &Fault) -> Result<u8, String
         }
     }
     out::plain(&lines.concat());
-    let verdict = outcome.report.verdict;
-    Ok(if verdict == Verdict::Pass && !lines.is_empty() { Verdict::Expectation } else { verdict }.exit_code())
+    let of_findings = lines.iter().map(|_| Verdict::Expectation);
+    Ok(Verdict::of(of_findings.chain([outcome.report.verdict])).exit_code())
 }
 
 fn explained_run(
@@ -374,6 +372,7 @@ fn run(
         command: command(args, &audit),
         command_for_rendered: command_for_rendered(args, &audit),
         planned,
+        ended,
         simulated,
         skipped: &args.skip,
     };
@@ -384,20 +383,13 @@ fn run(
     if let Some(dir) = &args.html {
         let pages =
             if ended == StopReason::Interrupted { Pages::new() } else { write_pages(dir, &audit, &summary)? };
-        let index = overview(&summary, ended, &pages).save(dir)?;
+        let index = overview(&summary, &pages).save(dir)?;
         if !args.reports.verbosity.quiet {
             pages.values().for_each(|path| out::eprintln(&format!("page: {}", path.display())));
             out::eprintln(&format!("overview: {}", index.display()));
         }
     }
-    args.reports.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.reports.json)?;
-    Ok(match summary.outcome() {
-        _ if ended == StopReason::Interrupted => INTERRUPTED,
-        AuditVerdict::Fail(verdict) => verdict.exit_code(),
-        AuditVerdict::Incomplete => UNFINISHED,
-        AuditVerdict::Conditional if args.strict => UNFINISHED,
-        AuditVerdict::Conditional | AuditVerdict::Pass => 0,
-    })
+    args.reports.ci.write(&[summary.suite(path.display().to_string(), elapsed())], args.reports.json)
 }
 
 /// The scenario of one fault stands for all, since they have the same cluster and clients.

@@ -21,8 +21,8 @@ use super::groups::changes::Edits;
 use super::groups::nodes::KafkaArgs;
 use super::groups::reports::ReportArgs;
 use super::groups::seeds::{ManySeeds, Shard, Stopping, parse_budget};
+use super::out;
 use super::shrink::{KAFKA_BUDGET, Origin, shrink_generated};
-use super::{INTERRUPTED, out};
 use search::explore::findings::Finding;
 use search::shrink::{Limits, Progress};
 use search::sweep::pool::{self, StopReason};
@@ -87,8 +87,7 @@ impl ExploreArgs {
 pub fn explore(args: &ExploreArgs) -> u8 {
     let code = Explorer::new(args).and_then(|explorer| {
         let (totals, info) = run_all(args, &explorer)?;
-        publish(args, &explorer, &totals, info)?;
-        Ok(if info.ended == StopReason::Interrupted { INTERRUPTED } else { totals.worst().exit_code() })
+        publish(args, &explorer, &totals, info)
     });
     code.unwrap_or_else(|error| {
         args.reports.ci.report_error(Path::new("explore"), &error, args.json_on_stdout())
@@ -140,8 +139,8 @@ fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo
     Ok((totals, SweepInfo { planned, ended, search: true, wall_seconds: elapsed() }))
 }
 
-/// Shrinks and prints each finding, and then prints and writes the reports.
-fn publish(args: &ExploreArgs, explorer: &Explorer, totals: &Totals, info: SweepInfo) -> Result<(), String> {
+/// Shrinks and prints each finding, and then prints and writes the reports. Returns the exit code.
+fn publish(args: &ExploreArgs, explorer: &Explorer, totals: &Totals, info: SweepInfo) -> Result<u8, String> {
     let verbosity = args.reports.verbosity.level();
     let findings = totals.findings.all();
     let mut exploration = Exploration { explorer, totals, info, findings: Vec::new() };
@@ -173,7 +172,7 @@ fn publish(args: &ExploreArgs, explorer: &Explorer, totals: &Totals, info: Sweep
     for line in totals.scope(explorer, info.ended) {
         args.print(&format!("{line}\n"));
     }
-    args.print(&format!("{}  {}\n", totals.status(info.ended).word(), totals.result(info.planned)));
+    args.print(&format!("{}  {}\n", exploration.verdict().word(), totals.result(info.planned)));
 
     if args.reports.json {
         out::json(&format!("{}\n", exploration.json(args)));

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use reports::Verdict;
-use reports::ci::{Case, Failure, Outcome, Suite};
+use reports::ci::Suite;
+use reports::{Check, Remark, Verdict};
 use search::explore::findings::Finding;
 use search::sweep::failures::SeedList;
 use search::sweep::show::{MAX_SEED_RANGES, SweepInfo};
@@ -68,33 +68,42 @@ impl Exploration<'_> {
         document
     }
 
-    /// Returns a case for each kind of failure, or else one for all runs.
-    pub fn suite(&self) -> Suite {
-        let case = |name: &str, outcome| Case { name: name.to_owned(), seconds: 0.0, line: 1, outcome };
-        let failed =
-            |finding: &Reported<'_>| case(finding.cause, Outcome::Failed(vec![self.failure(finding)]));
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of_checks(&self.checks())
+    }
 
-        let mut cases: Vec<Case> = self.findings.iter().map(failed).collect();
-        if cases.is_empty() {
-            let outcome = match self.totals.runs {
-                0 => Outcome::Skipped("no scenario was run".to_owned()),
-                _ => Outcome::Passed,
-            };
-            cases.push(case("generated scenarios", outcome));
+    /// Returns a check for each kind of failure, or else one for all runs, and one for the runs that are missing.
+    fn checks(&self) -> Vec<Check> {
+        const ALL_RUNS: &str = "generated scenarios";
+        let failed = |it: &Reported<'_>| Check::new(it.cause, it.found.first.verdict, vec![self.failure(it)]);
+        let runs = self.totals.runs;
+
+        let mut checks = Vec::from_iter(self.findings.iter().map(failed));
+        if runs == 0 {
+            checks.push(Check::unfinished(ALL_RUNS, Verdict::Undecided, "no scenario was run"));
+        } else if checks.is_empty() {
+            checks.push(Check::held(ALL_RUNS));
         }
+        checks.extend(
+            self.info.unfinished(runs, &format!("{runs} of {} scenarios were run", self.info.planned)),
+        );
+        checks
+    }
+
+    pub fn suite(&self) -> Suite {
         Suite {
             name: "explore".to_owned(),
             file: "explore".to_owned(),
             seconds: self.info.wall_seconds,
             summary: Some(self.totals.result(self.info.planned)),
-            cases,
+            checks: self.checks(),
         }
     }
 
-    fn failure(&self, finding: &Reported<'_>) -> Failure {
+    fn failure(&self, finding: &Reported<'_>) -> Remark {
         let first = &finding.found.first;
         let page = finding.page.as_ref().map_or(String::new(), |page| format!("\nPage: {}", page.display()));
-        Failure {
+        Remark {
             rule: first.verdict.name().to_owned(),
             error: matches!(first.verdict, Verdict::Crash | Verdict::Nondeterministic),
             file: Some(self.explorer.path(first.seed).display().to_string()),
@@ -118,7 +127,7 @@ impl Exploration<'_> {
         };
         Overview {
             title: "Generated scenarios".to_owned(),
-            status: self.totals.status(self.info.ended),
+            verdict: self.verdict(),
             result: self.totals.result(self.info.planned),
             scope: self.totals.scope(self.explorer, self.info.ended),
             groups: self.findings.iter().map(group).collect(),

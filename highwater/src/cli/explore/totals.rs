@@ -8,7 +8,7 @@ use reports::terminal::WIDTH;
 use search::explore::findings::{self, Findings, Run};
 use search::explore::size::LARGE;
 use search::sweep::pool::StopReason;
-use search::sweep::show::Status;
+use search::sweep::show;
 use sim::runner::environment::apache::scope_note;
 
 use super::Explorer;
@@ -89,10 +89,6 @@ impl Totals {
         page
     }
 
-    pub fn worst(&self) -> Verdict {
-        self.verdicts.keys().copied().max_by_key(|verdict| verdict.severity()).unwrap_or(Verdict::Pass)
-    }
-
     pub fn statistics(&self, planned: u64, wall: f64) -> String {
         let mut page = self.shares();
         let verdicts: Vec<String> =
@@ -115,10 +111,6 @@ impl Totals {
         self.verdicts.get(&verdict).copied().unwrap_or(0)
     }
 
-    pub fn status(&self, ended: StopReason) -> Status {
-        Status::of(self.worst(), ended, self.runs == 0)
-    }
-
     /// Returns what the verdict does not cover.
     pub fn scope(&self, explorer: &Explorer, ended: StopReason) -> Vec<String> {
         let mut lines = Vec::from_iter(scope_note(explorer.kafka.as_ref(), &[]));
@@ -137,11 +129,9 @@ impl Totals {
 
     /// Returns the text beside the verdict.
     pub fn result(&self, planned: u64) -> String {
-        let scenarios = counted(self.runs, "scenario");
-        let mut result = match self.runs - self.count(Verdict::Pass) {
-            0 => format!("{scenarios} passed"),
-            failed => format!("{failed} of {scenarios} failed"),
-        };
+        let undecided = self.count(Verdict::Undecided);
+        let failed = self.runs - self.count(Verdict::Pass) - undecided;
+        let mut result = show::tally(&counted(self.runs, "scenario"), failed, undecided);
         if self.runs < planned {
             let _ = write!(result, ", {} not run", planned - self.runs);
         }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rayon::prelude::*;
+use reports::Verdict;
 
 use super::forecast::Forecast;
 use super::input::Input;
@@ -60,7 +61,7 @@ fn grade_session(task: &Path, path: &Path, seed: Option<u64>) -> Result<u8, Stri
     let grade =
         shell::grade::grade_saved(&task, &session, seed).map_err(|error| format!("error: {error}"))?;
     out::plain(&grade.report(&task.name));
-    Ok(u8::from(!grade.is_solved()))
+    Ok(verdict(grade.is_solved()).exit_code())
 }
 
 fn grade_class(paths: &[PathBuf], csv: Option<&PathBuf>) -> Result<u8, String> {
@@ -84,5 +85,9 @@ fn grade_class(paths: &[PathBuf], csv: Option<&PathBuf>) -> Result<u8, String> {
         }
         None => out::plain(&table::text(&marked)),
     }
-    Ok(u8::from(!marked.iter().all(MarkedFile::is_solved)))
+    Ok(Verdict::of(marked.iter().map(|file| verdict(file.is_solved()))).exit_code())
+}
+
+fn verdict(is_solved: bool) -> Verdict {
+    if is_solved { Verdict::Pass } else { Verdict::Expectation }
 }

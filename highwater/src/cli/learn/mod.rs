@@ -214,7 +214,6 @@ fn write(html: &Path, course: &[Input], args: &LearnArgs) -> Result<u8, String> 
 
     page::print_failures(&recordings);
     let verdicts = recordings.iter().map(|recording| recording.verdict);
-    let failed =
-        verdicts.chain(has_failed_tab.then_some(Verdict::Expectation)).find(|it| *it != Verdict::Pass);
-    Ok(failed.map_or(0, |verdict| verdict.exit_code()))
+    let of_tabs = if has_failed_tab { Verdict::Expectation } else { Verdict::Pass };
+    Ok(Verdict::of(verdicts.chain([of_tabs])).exit_code())
 }

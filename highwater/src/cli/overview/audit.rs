@@ -5,16 +5,14 @@ use std::path::PathBuf;
 
 use reports::plain::counted;
 use search::audit::show::Summary;
-use search::audit::{AuditVerdict, Effect, Finding, Subject};
-use search::sweep::pool::StopReason;
-use search::sweep::show::Status;
+use search::audit::{Effect, Finding, Subject};
 
 use super::{Cell, Column, Grid, Group, Overview, Run};
 
 /// The pages of findings, by the index of the finding.
 pub type Pages = BTreeMap<usize, PathBuf>;
 
-pub fn overview(summary: &Summary<'_>, ended: StopReason, pages: &Pages) -> Overview {
+pub fn overview(summary: &Summary<'_>, pages: &Pages) -> Overview {
     let (diagnosis, runs) = (summary.diagnosis, summary.diagnosis.results.runs);
     let defects = diagnosis.defects.iter().map(|defect| Group {
         title: defect.to_string(),
@@ -27,10 +25,7 @@ pub fn overview(summary: &Summary<'_>, ended: StopReason, pages: &Pages) -> Over
     let scope = summary.qualifications().into_iter().chain(summary.introduction()).chain([summary.limits()]);
     Overview {
         title: format!("Audit of {}", summary.audit.scenario.name),
-        status: match Status::of(diagnosis.verdict(), ended, summary.outcome() == AuditVerdict::Incomplete) {
-            Status::Pass if summary.outcome() == AuditVerdict::Conditional => Status::Conditional,
-            status => status,
-        },
+        verdict: summary.verdict(),
         result: format!(
             "{} in {runs} of {}{}",
             counted(diagnosis.count() as u64, "finding"),

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use reports::Verdict;
 use reports::junit::escape;
-use search::sweep::show::Status;
 
 use super::{Cell, Column, Grid, Group, Overview};
 
@@ -13,8 +13,8 @@ pub(super) const SIGNATURE: &str = "<!doctype html>\n<!--highwater:overview-->\n
 const STYLE: &str = include_str!("overview.css");
 
 pub(super) fn render(overview: &Overview) -> String {
-    let (title, word, result) = (escape(&overview.title), overview.status.word(), escape(&overview.result));
-    let class = if matches!(overview.status, Status::Pass | Status::Conditional) { "edge" } else { "bad" };
+    let (title, word, result) = (escape(&overview.title), overview.verdict.word(), escape(&overview.result));
+    let class = if overview.verdict == Verdict::Pass { "edge" } else { "bad" };
     let (common_style, scope) = (::page::STYLE, list(&overview.scope));
     let findings = if overview.groups.is_empty() { "" } else { "<h2>Failures by cause</h2>" };
     let groups: String = overview.groups.iter().enumerate().map(group).collect();

@@ -10,7 +10,7 @@ pub mod sweep;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use search::sweep::show::Status;
+use reports::Verdict;
 
 use super::{film, out};
 
@@ -18,7 +18,7 @@ use super::{film, out};
 pub struct Overview {
     /// The heading, such as `Sweep of orders.json`.
     pub title: String,
-    pub status: Status,
+    pub verdict: Verdict,
     /// The text beside the verdict.
     pub result: String,
     /// The scope of the verdict, including anything left unchecked.

@@ -1,5 +1,6 @@
 //! The overview of a sweep of plans: the answers, and a group for each counter-example.
 
+use reports::Verdict;
 use search::survival::answers::CounterExample;
 use search::survival::report::SurvivalReport;
 use search::sweep::show;
@@ -7,7 +8,7 @@ use search::sweep::show;
 use super::{Group, Overview, Run};
 use crate::cli::pages::Page;
 
-pub fn overview(report: &SurvivalReport, pages: &[Page]) -> Overview {
+pub fn overview(report: &SurvivalReport, pages: &[Page], verdict: Verdict) -> Overview {
     let info = report.info();
     let mut scope = Vec::from_iter((0..report.sweep.cases.len()).flat_map(|case| report.answer_lines(case)));
     scope.extend(report.enumerated());
@@ -15,7 +16,7 @@ pub fn overview(report: &SurvivalReport, pages: &[Page]) -> Overview {
     scope.extend(show::invariants(report.sweep, &report.totals, &info));
     Overview {
         title: format!("Plans of faults for {}", report.sweep.scenario),
-        status: info.status(&report.totals),
+        verdict,
         result: report.result(),
         scope,
         groups: report.examples.iter().map(|example| group(report, example, pages)).collect(),

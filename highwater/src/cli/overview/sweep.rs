@@ -1,6 +1,7 @@
 //! The overview of a sweep. `highwater test` is a sweep that stops at its first failure.
 
 use reports::Verdict;
+use reports::ci::{self, Suite};
 use reports::plain::counted;
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
@@ -12,10 +13,17 @@ use crate::cli::pages::Page;
 
 const MAX_SEED_RANGES: usize = 40;
 
-pub fn overview(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, pages: &[Page]) -> Overview {
+pub fn overview(
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    pages: &[Page],
+    suites: &[Suite],
+) -> Overview {
     let groups = totals.failure_groups(plan);
     let mut scope = show::scope(plan, totals, info);
     scope.extend(show::invariants(plan, totals, info));
+    scope.extend(show::gaps(suites));
     let grouped: u64 = groups.iter().map(|group| group.runs()).sum();
     let omitted = totals.runs - totals.count(Verdict::Pass) - grouped;
     if omitted > 0 {
@@ -23,7 +31,7 @@ pub fn overview(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, pages: &[Pa
     }
     Overview {
         title: format!("Sweep of {}", plan.scenario),
-        status: info.status(totals),
+        verdict: ci::verdict(suites),
         result: show::result(plan, totals, info),
         scope,
         groups: groups.iter().map(|failures| group(plan, failures, pages)).collect(),

@@ -185,13 +185,9 @@ fn publish_report(
     answer: Option<&Answer>,
 ) -> u8 {
     output.finish(report, answer);
-    if args.reports.ci.any() {
-        let suite = reports::ci::run_suite(report, path.display().to_string());
-        if let Err(error) = args.reports.ci.write(&[suite], args.reports.json) {
-            return args.reports.ci.report_error(&args.scenario, &error, args.reports.json);
-        }
-    }
-    report.verdict.exit_code()
+    let suite = reports::ci::Suite::of_run(report, path.display().to_string());
+    let code = args.reports.ci.write(&[suite], args.reports.json);
+    code.unwrap_or_else(|error| args.reports.ci.report_error(&args.scenario, &error, args.reports.json))
 }
 
 /// Adds causes and remedies to the report. Returns the answer to the scenario's question.

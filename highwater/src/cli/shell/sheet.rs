@@ -3,6 +3,7 @@
 use std::io::{BufRead, Read};
 use std::path::Path;
 
+use reports::Verdict;
 use shell::{MAX_FILE_BYTES, Reply, Sheet, Shell};
 
 use super::folder::read_text;
@@ -41,13 +42,15 @@ pub fn read(path: &Path) -> Result<Sheet, String> {
     Ok(sheet)
 }
 
-/// Shows each command of a sheet with its output. Returns 1 if one of them is refused or skipped.
+/// Shows each command of a sheet with its output. Returns the exit code.
 pub fn run_file(mut shell: Shell, mut sheet: Sheet) -> u8 {
     while !sheet.is_finished() && !out::closed() {
         show(&sheet.step(&mut shell));
     }
+    let of_the_rest = (!sheet.is_finished()).then_some(Verdict::Undecided);
+
     show(&sheet.finish(&mut shell));
-    u8::from(!sheet.is_complete())
+    Verdict::of(of_the_rest.into_iter().chain([sheet.verdict()])).exit_code()
 }
 
 /// Runs the lines of standard input as they arrive, and returns the exit code of the last command.
@@ -59,8 +62,12 @@ pub fn run_input(mut shell: Shell) -> u8 {
             Ok(None) => break,
             Err(error) => return usage_error(&format!("error: standard input cannot be read: {error}")),
         };
-        if show_without_editor(&shell.line(text.strip_suffix('\n').unwrap_or(&text))) || out::closed() {
+        if show_without_editor(&shell.line(text.strip_suffix('\n').unwrap_or(&text))) {
             return shell.status();
+        }
+        // The last command of the script may be yet to come.
+        if out::closed() {
+            return Verdict::Undecided.exit_code();
         }
     }
     show(&shell.finish());

@@ -162,7 +162,7 @@ impl LevelRunner<'_> {
             if summary.verdict == Verdict::Interrupted {
                 return Err(EarlyEnd::Stop(StopReason::Interrupted));
             }
-            let has_failed = summary.verdict != Verdict::Pass;
+            let has_failed = summary.verdict.is_failure();
             assert!(!has_failed || !broken.is_empty(), "a plan that fails breaks a question");
 
             let entry = PlanEntry {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::Verdict;
-use reports::ci::{Suite, invalid_scenario_suite};
+use reports::ci::Suite;
 use reports::plain::escape_workflow_commands_in_json;
 use serde_json::{Value, json};
 
@@ -29,8 +29,9 @@ use super::groups::seeds::{ManySeeds, Shard, Stopping};
 use super::input::{self, Expected, Input};
 use super::pages::{self, Page};
 use super::sweep_inputs::{self, Inputs, Refusals};
-use super::{INTERRUPTED, UNFINISHED, files, out, overview};
+use super::{files, out, overview};
 use crate::{Error, ErrorKind};
+use search::sweep::checks;
 use search::sweep::merge::{self, MergeError, Merged};
 use search::sweep::plan::{self, Case, Plan};
 use search::sweep::pool::{self, StopReason};
@@ -62,7 +63,7 @@ pub struct SweepArgs {
     pub shard: Shard,
     #[command(flatten)]
     pub stopping: Stopping,
-    /// Like --fail-fast, but pass if --budget ends the sweep without a failure
+    /// Like --fail-fast, but pass if --budget ends a sweep of seeds without a failure
     #[arg(long, conflicts_with = "keep_going")]
     pub until_violation: bool,
     #[command(flatten)]
@@ -147,9 +148,9 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
             }
             // The sweep of a record looks for its failure, and not for any. A saved failure is a test like any scenario.
             let is_recorded_failure = line.same_failure.filter(|_| !plan.cases[line.case].is_saved_failure);
-            let is_sought = is_recorded_failure.unwrap_or(line.verdict != Verdict::Pass);
+            let is_sought = is_recorded_failure.unwrap_or(line.verdict.is_failure());
             let should_stop =
-                args.stopping.fail_fast && line.verdict != Verdict::Pass || args.until_violation && is_sought;
+                args.stopping.fail_fast && line.verdict.is_failure() || args.until_violation && is_sought;
             if should_stop || out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         },
     );
@@ -158,7 +159,7 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
     // Results arrive in order, so a run that cannot be made is the one after the last result.
     let unmade = ended.as_ref().err().map(|error| {
         let file = &input_of(files, &plan.cases[plan.seed_and_case(totals.runs).1]).file;
-        invalid_scenario_suite(&file.path.display().to_string(), &error.to_string(), None)
+        Suite::of_invalid_scenario(&file.path.display().to_string(), &error.to_string(), None)
     });
     let ended = match ended.map_err(|error| error.to_string()) {
         Ok(StopReason::Stopped) if out::closed() => StopReason::OutputClosed,
@@ -175,29 +176,22 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
         SweepInfo { planned: plan.len(), ended, search: args.until_violation, wall_seconds: elapsed() };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     failed = failed.or(page_error);
-    lines.end(tail(args, plan, &totals, &info, &pages));
-    let suites = suites(files, plan, &totals, &info).into_iter().chain(unmade).collect();
-    report(args, plan, &totals, &info, &pages, suites)?;
-    failed.map_or_else(|| Ok(exit_code(&totals, &info)), Err)
+    let suites = Vec::from_iter(suites(files, plan, &totals, &info).into_iter().chain(unmade));
+    lines.end(tail(args, plan, &totals, &info, &pages, &suites));
+    let code = report(args, plan, &totals, &info, &pages, suites)?;
+    failed.map_or(Ok(code), Err)
 }
 
 fn input_of<'a>(files: &'a [Input], case: &Case) -> &'a Input {
     &files[case.member.as_ref().map_or(0, |member| member.index)]
 }
 
-/// Returns the exit code of a sweep that has ended.
-pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
-    match info.verdict(totals) {
-        _ if info.ended == StopReason::Interrupted => INTERRUPTED,
-        Verdict::Pass if info.lacks_runs(totals) => UNFINISHED,
-        worst => worst.exit_code(),
-    }
-}
-
 fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
     let elapsed = runner::stopwatch();
-    let Merged { totals, missing, repeated, builds } =
-        merge::merge(plan, &args.merge).map_err(|error| merge_error(args, &error))?;
+    let Merged { totals, missing, repeated, .. } = match merge::merge(plan, &args.merge) {
+        Ok(merged) => merged,
+        Err(error) => return Ok(refuse_merge(args, &error)),
+    };
     let info = SweepInfo {
         planned: plan.total_runs(),
         ended: StopReason::Done,
@@ -205,14 +199,14 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
         wall_seconds: elapsed(),
     };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
+    let suites = suites(files, plan, &totals, &info);
     if args.reports.json {
         let mut document = head(plan, &info);
-        document.extend(tail(args, plan, &totals, &info, &pages));
+        document.extend(tail(args, plan, &totals, &info, &pages, &suites));
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
-    report(args, plan, &totals, &info, &pages, suites(files, plan, &totals, &info))?;
+    let code = report(args, plan, &totals, &info, &pages, suites)?;
     page_error.map_or(Ok(()), Err)?;
-    warn_of_builds(&builds);
     note_repeated(repeated);
     match missing {
         Some((count, seed, case)) if totals.worst() != Verdict::Nondeterministic => Err(format!(
@@ -220,28 +214,20 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
             plan.total_runs(),
             plan.cases[case].member_name().map_or(String::new(), |name| format!(" of {name}"))
         )),
-        _ => Ok(info.verdict(&totals).exit_code()),
+        _ => Ok(code),
     }
 }
 
-/// Explains why files cannot be merged. If one is of another kind, that is the better reason.
-fn merge_error(args: &SweepArgs, error: &MergeError) -> String {
+/// Reports why files cannot be merged, and returns the exit code. If one is of another kind, that is the better reason.
+fn refuse_merge(args: &SweepArgs, error: &MergeError) -> u8 {
     let refusal = args.merge.iter().find_map(|path| input::refusal(path, Expected::SweepLines));
-    refusal.unwrap_or_else(|| error.to_string())
+    let message = refusal.unwrap_or_else(|| error.to_string());
+    args.reports.ci.report_error(&args.scenarios[0], &message, json_on_stdout(args))
 }
 
 fn note_repeated(repeated: u64) {
     if repeated > 0 {
         out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
-    }
-}
-
-pub(super) fn warn_of_builds(builds: &[String]) {
-    if builds.len() > 1 {
-        out::eprintln(&format!(
-            "warning: the shards were run by different builds:\n  {}",
-            builds.join("\n  ")
-        ));
     }
 }
 
@@ -269,8 +255,10 @@ fn tail(
     totals: &SweepTotals,
     info: &SweepInfo,
     pages: &[Page],
+    suites: &[Suite],
 ) -> serde_json::Map<String, Value> {
     let mut tail = search::sweep::json::tail(plan, totals, info);
+    tail.extend(search::sweep::json::verdict_keys(suites));
     if args.html.is_some() {
         tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
     }
@@ -297,10 +285,10 @@ fn json_on_stdout(args: &SweepArgs) -> bool {
 }
 
 fn suites(files: &[Input], plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<Suite> {
-    show::suites(plan, totals, info, &files[0].file.path.display().to_string())
+    checks::suites(plan, totals, info, &files[0].file.path.display().to_string())
 }
 
-/// Prints the summary, and writes the overview and the CI output.
+/// Prints the summary, and writes the overview and the CI output. Returns the exit code.
 fn report(
     args: &SweepArgs,
     plan: &Plan,
@@ -308,31 +296,29 @@ fn report(
     info: &SweepInfo,
     pages: &[Page],
     suites: Vec<Suite>,
-) -> Result<(), String> {
-    let save = |dir| overview::sweep::overview(plan, totals, info, pages).save(dir);
+) -> Result<u8, String> {
+    let save = |dir| overview::sweep::overview(plan, totals, info, pages, &suites).save(dir);
     let index = args.html.as_deref().map(save).transpose();
     let verbosity = args.reports.verbosity.level();
     let mut page = show::page(verbosity, plan, totals, info);
     if !args.reports.verbosity.quiet {
         page += &pages::list(pages, index.as_ref().ok().and_then(Option::as_deref));
     }
-    page += &show::footer(verbosity, plan, totals, info);
-    publish(args, &page, pages, suites)?;
-    index.map(drop)
+    page += &show::footer(verbosity, plan, totals, info, &suites);
+    let code = publish(args, &page, pages, suites)?;
+    index.and(Ok(code))
 }
 
-/// Prints a summary where it does not disturb JSON, and writes the CI output.
-fn publish(args: &SweepArgs, summary: &str, pages: &[Page], mut suites: Vec<Suite>) -> Result<(), String> {
+/// Prints a summary where it does not disturb JSON, and writes the CI output. Returns the exit code.
+fn publish(args: &SweepArgs, summary: &str, pages: &[Page], mut suites: Vec<Suite>) -> Result<u8, String> {
     if args.jsonl.as_deref() == Some(Path::new("-")) {
         out::eprintln(&reports::plain::sanitize(summary));
     } else if !args.reports.json {
         out::plain(summary);
     }
-    if args.reports.ci.any() {
-        suites.iter_mut().for_each(|suite| pages::link_from_failures(pages, suite));
-        args.reports.ci.write(&suites, json_on_stdout(args))?;
-    }
-    Ok(())
+
+    suites.iter_mut().for_each(|suite| pages::link_from_failures(pages, suite));
+    args.reports.ci.write(&suites, json_on_stdout(args))
 }
 
 /// Returns the opening fields of the JSON document.

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use reports::Verdict;
-use reports::ci::{Suite, invalid_scenario_suite};
+use reports::ci::{self, Suite};
 use search::survival::report::SurvivalReport;
-use search::survival::{ci, json, lines};
+use search::survival::{checks, json, lines};
+use search::sweep::merge::MergeError;
 use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
 use search::sweep::totals::SweepTotals;
@@ -45,7 +46,6 @@ pub fn sweep(
         survival: searches.unanswered(max_faults),
         examples: Vec::new(),
         ended: StopReason::Done,
-        until_violation: args.until_violation,
         wall_seconds: 0.0,
     };
 
@@ -63,7 +63,7 @@ pub fn sweep(
             Err(EarlyEnd::System(message)) => error = Some(message),
             Err(EarlyEnd::Search(CaseError { case, message })) => {
                 let path = input_of(files, &sweep.cases[case]).file.path.display().to_string();
-                unmade = Some(invalid_scenario_suite(&path, &message, None));
+                unmade = Some(Suite::of_invalid_scenario(&path, &message, None));
                 if report.totals.runs == 0 {
                     return args
                         .reports
@@ -78,12 +78,15 @@ pub fn sweep(
             report.ended = StopReason::Stopped;
         }
     } else {
-        error = merge(args, &mut report)?;
+        match merge(args, &mut report) {
+            Ok(gap) => error = gap,
+            Err(error) => return Ok(super::refuse_merge(args, &error)),
+        }
     }
     report.wall_seconds = elapsed();
 
     let written = write_outputs(args, files, &searches, &mut report, unmade);
-    error.map_or(written, Err).map(|()| super::exit_code(&report.totals, &report.info()))
+    error.map_or(written, Err)
 }
 
 /// Refuses what cannot be searched. Also returns the number of parallel runs.
@@ -122,10 +125,8 @@ fn prepare<'a>(
 }
 
 /// Reads the files of the shards. If plans are missing, returns the error that follows the report.
-fn merge(args: &SweepArgs, report: &mut SurvivalReport) -> Result<Option<String>, String> {
-    let (merged, gap) = lines::merge(report.sweep, &args.merge, &mut report.survival)
-        .map_err(|error| super::merge_error(args, &error))?;
-    super::warn_of_builds(&merged.builds);
+fn merge(args: &SweepArgs, report: &mut SurvivalReport) -> Result<Option<String>, MergeError> {
+    let (merged, gap) = lines::merge(report.sweep, &args.merge, &mut report.survival)?;
     super::note_repeated(merged.repeated);
     report.totals = merged.totals;
 
@@ -133,14 +134,15 @@ fn merge(args: &SweepArgs, report: &mut SurvivalReport) -> Result<Option<String>
     Ok(gap.map(|gap| format!("error: {gap}\n  = help: run each shard to its end (--shard), and merge again")))
 }
 
-/// Writes the counter-examples and all reports. `unmade` is the suite of a search that could not go on.
+/// Writes the counter-examples and all reports, and returns the exit code. `unmade` is the suite of a search that could
+/// not go on.
 fn write_outputs(
     args: &SweepArgs,
     files: &[Input],
     searches: &Searches,
     report: &mut SurvivalReport,
     unmade: Option<Suite>,
-) -> Result<(), String> {
+) -> Result<u8, String> {
     report.examples = report.survival.counter_examples();
     let mut pages = Vec::new();
     let mut saved = Ok(());
@@ -151,9 +153,14 @@ fn write_outputs(
         }
     }
 
+    let mut suites = checks::suites(report, &files[0].file.path.display().to_string());
+    suites.extend(unmade);
+    let verdict = ci::verdict(&suites);
+
     if args.reports.json {
         let mut document = super::head(report.sweep, &report.info());
         document.extend(json::tail(report));
+        document.extend(search::sweep::json::verdict_keys(&suites));
         if args.html.is_some() {
             document
                 .insert("pages".to_owned(), pages.iter().map(|page| page.to_json(report.sweep)).collect());
@@ -161,11 +168,10 @@ fn write_outputs(
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
 
-    let index =
-        args.html.as_deref().map(|dir| overview::plans::overview(report, &pages).save(dir)).transpose();
+    let save = |dir| overview::plans::overview(report, &pages, verdict).save(dir);
+    let index = args.html.as_deref().map(save).transpose();
     let list = pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
-    let mut suites = ci::suites(report, &files[0].file.path.display().to_string());
-    suites.extend(unmade);
-    super::publish(args, &report.page(args.reports.verbosity.level(), &list), &pages, suites)?;
-    saved.and(index.map(drop))
+    let summary = report.page(args.reports.verbosity.level(), &list, verdict);
+    let code = super::publish(args, &summary, &pages, suites)?;
+    saved.and(index).and(Ok(code))
 }

@@ -8,19 +8,19 @@ use search::sweep::plan::Plan;
 use search::sweep::summary::{LineError, RunSummary};
 
 use crate::cli::input::{self, Expected};
-use crate::cli::sweep::{MERGE_KEY, warn_of_builds};
+use crate::cli::sweep::MERGE_KEY;
 use service_test::results::record::RunRecord;
 
 /// Returns the runs of all files in the order of their seeds. An error is a complete message.
 pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord)>, String> {
     let mut runs: BTreeMap<u64, (RunSummary, RunRecord)> = BTreeMap::new();
-    let (mut shards, mut builds, mut conflict) = (BTreeSet::new(), BTreeSet::new(), None);
+    let (mut shards, mut build, mut conflict) = (BTreeSet::new(), None, None);
     for path in files {
         let result = merge::read(plan, path, |line, json| {
             let record: RunRecord = serde_json::from_value(json[MERGE_KEY].clone())
                 .map_err(|_| BadLine::Invalid(LineError::MissingKey(MERGE_KEY)))?;
             shards.insert(record.shard);
-            builds.insert(merge::build_of(json).to_owned());
+            merge::check_build(&mut build, json)?;
             // A run without faults has a line only if it has failed, and its seed may be that of another shard.
             let is_reference =
                 |record: &RunRecord| record.saved.as_ref().is_some_and(|it| it.faults.is_none());
@@ -38,7 +38,6 @@ pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord
         })?;
     }
     check_shards(&shards, plan)?;
-    warn_of_builds(&Vec::from_iter(builds));
     match conflict {
         Some(seed) => Err(format!(
             "error: seed {seed} has different digests in two files\n  = help: run all shards with the same build, \

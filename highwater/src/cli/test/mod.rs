@@ -6,6 +6,7 @@ mod accepted;
 mod advisories;
 mod arg_groups;
 mod args;
+mod checks;
 mod merge;
 pub mod options_file;
 mod paragraphs;

@@ -3,21 +3,19 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use reports::ci::{CRASH_WARNING, Case, Failure, Outcome, RETRIABLE_CRASH_WARNING, Suite};
 use reports::terminal::Verbosity;
 use scenario::Scenario;
-use search::sweep::show::{self, Status};
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Map, Value};
 
 use super::args::TestArgs;
-use super::summary::{Summary, UNTESTED};
+use super::summary::Summary;
 use crate::cli::groups::changes::Changes;
 use crate::cli::input::{Input, Stored};
 use crate::cli::pages::{self, Page};
-use crate::cli::sweep::{RunWriter, exit_code};
-use crate::cli::{UNFINISHED, out, overview};
+use crate::cli::sweep::RunWriter;
+use crate::cli::{out, overview};
 use service_test::runs::Executor;
 
 /// The most failures that get a page, each of which repeats its run several times.
@@ -46,26 +44,20 @@ pub fn write(
     } else if !args.reports.json {
         out::eprintln(&reports::plain::sanitize(&text));
     }
-    if args.reports.ci.any() {
-        let mut suite = suite(summary);
-        pages::link_from_failures(&pages, &mut suite);
-        args.reports.ci.write(&[suite], args.json_on_stdout())?;
-    }
-    page_error.and(index.map(drop))?;
-    Ok(match (exit_code(&summary.results.totals, &summary.info), summary.status()) {
-        (0, Status::Fail) => reports::Verdict::Expectation.exit_code(),
-        (0, Status::Unfinished) => UNFINISHED,
-        (code, _) => code,
-    })
+
+    let mut suite = summary.suite();
+    pages::link_from_failures(&pages, &mut suite);
+    let code = args.reports.ci.write(&[suite], args.json_on_stdout())?;
+    page_error.and(index).and(Ok(code))
 }
 
 /// Returns the seeds of the saved failures.
-fn failed_seeds(summary: &Summary<'_>) -> Vec<u64> {
+pub(super) fn failed_seeds(summary: &Summary<'_>) -> Vec<u64> {
     summary.failures().iter().flat_map(|(_, saved)| saved.iter().map(|saved| saved.seed)).collect()
 }
 
 /// Returns the scenario file of the first failure.
-fn first_file(summary: &Summary<'_>) -> Option<String> {
+pub(super) fn first_file(summary: &Summary<'_>) -> Option<String> {
     failed_seeds(summary).into_iter().find_map(|seed| summary.plan_of(seed)).map(|plan| plan.scenario)
 }
 
@@ -88,6 +80,7 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
 
 fn json_tail(args: &TestArgs, summary: &Summary<'_>, pages: &[Page]) -> Map<String, Value> {
     let mut tail = search::sweep::json::tail(summary.plan, &summary.results.totals, &summary.info);
+    tail.extend(search::sweep::json::verdict_keys(&[summary.suite()]));
     for violation in tail["violations"].as_array_mut().into_iter().flatten() {
         let first = &mut violation["first"];
         first["reproduce"] = first["seed"].as_u64().and_then(|seed| summary.reproduce(seed)).into();
@@ -127,9 +120,10 @@ fn text(verbosity: Verbosity, summary: &Summary<'_>) -> String {
 }
 
 fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<PathBuf, String> {
-    let mut overview = overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages);
+    let suites = [summary.suite()];
+    let mut overview =
+        overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages, &suites);
     overview.title = format!("Test of {}: {}", summary.setup.options.name, summary.results.basis.promise);
-    overview.status = summary.status();
     summary.label_ledger(&mut overview.scope);
     overview.scope.extend(summary.scope());
     for (group, (_, saved)) in overview.groups.iter_mut().zip(summary.failures()) {
@@ -143,65 +137,4 @@ fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<Pa
         group.runs = saved.iter().filter_map(|saved| run(saved.seed)).collect();
     }
     overview.save(dir)
-}
-
-fn suite(summary: &Summary<'_>) -> Suite {
-    let results = summary.results;
-    let name = &summary.setup.options.name;
-    let file = first_file(summary).unwrap_or_else(|| name.clone());
-    let mut suite = show::suites(summary.plan, &results.totals, &summary.info, &file).remove(0);
-    suite.name.clone_from(name);
-    suite.cases[0].name.clone_from(&results.basis.promise);
-    let mut lines: Vec<String> = suite.summary.take().into_iter().chain(summary.lines()).collect();
-    summary.label_ledger(&mut lines);
-    suite.summary = Some(lines.join("\n"));
-
-    let remark = |rule: &str, seed: u64, detail: &str| Failure {
-        rule: rule.to_owned(),
-        error: false,
-        file: None,
-        line: 1,
-        message: format!("seed {seed}: {rule}"),
-        detail: detail.to_owned(),
-        reproduce: summary.reproduce(seed).unwrap_or_default(),
-    };
-    let mut failures = Vec::new();
-    for (group, saved) in summary.failures() {
-        let of_group = show::failure(summary.plan, &group.first);
-        failures.extend(saved.iter().map(|saved| {
-            let is_first = saved.seed == group.first.seed;
-            let detail = if is_first { &group.first.reason } else { &saved.reason };
-            // The suite has one file, which is that of the first failure.
-            let line =
-                if Some(saved.seed) == failed_seeds(summary).first().copied() { of_group.line } else { 1 };
-            Failure { error: of_group.error, line, ..remark(&of_group.rule, saved.seed, detail) }
-        }));
-    }
-    if results.is_untested() {
-        failures.push(Failure { message: "no fault fired".to_owned(), ..remark("untested", 0, UNTESTED) });
-    }
-    let missed =
-        |text: String| Failure { message: "a fault missed".to_owned(), ..remark("untested", 0, &text) };
-    failures.extend(summary.misses().map(missed));
-    failures.extend(results.unfinished.iter().map(|(seed, reason)| remark("unfinished", *seed, reason)));
-    if !failures.is_empty() {
-        suite.cases[0].outcome = Outcome::Failed(failures);
-    }
-    let warnings = results.warnings.iter().map(|warning| remark(&warning.name, warning.seed, &warning.text));
-    let crashes = results.crashes.iter().map(|group| {
-        let rule =
-            if group.first.is_under_retriable_faults() { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
-        remark(rule, group.seed, results.text_of(group))
-    });
-    let accepted =
-        summary.accepted_findings().into_iter().map(|(seed, text)| remark("accepted", seed, &text));
-    let advisories = summary.advisories().map(|(seed, fault, text)| remark(fault, seed, &text));
-    let remarks = warnings.chain(crashes).chain(accepted).chain(advisories);
-    suite.cases.extend(remarks.zip(1..).map(|(warning, number)| Case {
-        name: format!("warning {number} about {name}: {}", warning.rule),
-        seconds: 0.0,
-        line: 1,
-        outcome: Outcome::Warned(warning),
-    }));
-    suite
 }

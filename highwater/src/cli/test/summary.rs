@@ -2,12 +2,13 @@
 
 use std::fmt::Write;
 
+use reports::Verdict;
 use reports::plain::counted;
 use reports::scope::Counts;
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
-use search::sweep::show::{Status, SweepInfo};
+use search::sweep::show::SweepInfo;
 use serde_json::{Value, json};
 
 use service_test::results::record::RUN_WARNING;
@@ -36,16 +37,6 @@ pub struct Summary<'a> {
 }
 
 impl Summary<'_> {
-    pub fn status(&self) -> Status {
-        match self.info.status(&self.results.totals) {
-            Status::Pass if self.results.is_untested() => Status::Fail,
-            Status::Pass if !self.results.unfinished.is_empty() || !self.results.missed.is_empty() => {
-                Status::Unfinished
-            }
-            status => status,
-        }
-    }
-
     /// Returns the plan of a sweep over the saved scenario of a seed, if there is one.
     pub fn plan_of(&self, seed: u64) -> Option<Plan> {
         let is_written = self.results.saved.contains_key(&seed) && !self.unwritten.contains(&seed);
@@ -128,7 +119,7 @@ impl Summary<'_> {
             let mut text = format!("The gate tried {}", counted(fired.count() as u64, "named fault"));
             let saved = self.results.saved_failures;
             text.extend((saved > 0).then(|| format!(" and {}", counted(saved, "saved failure"))));
-            return (self.status() == Status::Pass)
+            return (self.verdict() == Verdict::Pass)
                 .then(|| text + ". To search for rarer faults, add --budget 10m.");
         }
 
@@ -261,12 +252,12 @@ impl Summary<'_> {
         let advisories = self.results.advisories.values().map(|(_, advisory)| advisory.limit.clone());
         let all: Vec<String> =
             accepted.into_iter().chain(limit).chain(partitions).chain(crashes).chain(advisories).collect();
-        match self.status() {
-            Status::Fail if self.results.is_untested() => Some("no fault fired".to_owned()),
-            Status::Unfinished if !self.results.missed.is_empty() => {
+        match self.verdict() {
+            Verdict::Expectation if self.results.is_untested() => Some("no fault fired".to_owned()),
+            Verdict::Undecided if !self.results.missed.is_empty() => {
                 Some(format!("{} missed", counted(self.results.missed.len() as u64, "fault")))
             }
-            Status::Pass if !all.is_empty() => Some(all.join("; ")),
+            Verdict::Pass if !all.is_empty() => Some(all.join("; ")),
             _ => None,
         }
     }
@@ -288,10 +279,10 @@ impl Summary<'_> {
 
     /// Renders the last lines.
     pub fn footer(&self) -> String {
-        let (status, totals) = (self.status(), &self.results.totals);
+        let (verdict, totals) = (self.verdict(), &self.results.totals);
         let qualification = self.qualification().map_or(String::new(), |text| format!(" ({text})"));
         let promise = &self.results.basis.promise;
-        let mut text = format!("{}  {}: {promise}{qualification}\n", status.word(), self.setup.options.name);
+        let mut text = format!("{}  {}: {promise}{qualification}\n", verdict.word(), self.setup.options.name);
         text.extend(self.lines().iter().map(|line| hanging("", line)));
         text.extend(self.ledger().map(|line| hanging("", &line)));
         let seeds = match totals.runs {
@@ -302,9 +293,9 @@ impl Summary<'_> {
         };
         let seconds = totals.virtual_ms / 1000;
         let _ = writeln!(text, "{seeds}, {seconds} s of cluster time in {:.1} s", self.info.wall_seconds);
-        if self.info.lacks_runs(totals)
+        if totals.runs < self.info.planned
             && self.info.ended == StopReason::OutOfTime
-            && status == Status::Unfinished
+            && !verdict.is_failure()
         {
             text += "The time budget (--budget) ran out.\n";
         }
@@ -357,7 +348,10 @@ impl Summary<'_> {
             "same_state": self.setup.options.same_state.then_some(counts.same_states),
             "faults": faults.collect::<Value>(),
             "notes": self.notes(),
-            "status": self.status().word().to_lowercase(),
+            "status": match self.verdict() {
+                Verdict::Undecided => "unfinished".to_owned(),
+                verdict => verdict.word().to_lowercase(),
+            },
             "libraries": self.results.libraries,
             "points": basis.points,
             "combinations": { "found": all, "tried": fired, "never_fired": self.never_fired() },

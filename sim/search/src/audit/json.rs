@@ -14,7 +14,7 @@ use crate::audit::findings::Finding;
 use crate::audit::results::{Impact, Run, Subject};
 use crate::audit::show::{Summary, cause};
 use crate::audit::standing::{JudgedCaveat, Standing};
-use crate::audit::verdict::{AuditVerdict, PRESUMPTION};
+use crate::audit::verdict::PRESUMPTION;
 use crate::sweep::summary::round;
 
 #[derive(Serialize)]
@@ -134,11 +134,9 @@ impl Summary<'_> {
         let mut remedies = diagnosis.remedies();
         reports::json::to_value(&Document {
             scenario: &audit.scenario.name,
-            verdict: match self.outcome() {
-                AuditVerdict::Pass => Verdict::Pass.name(),
-                AuditVerdict::Conditional => "conditional",
-                AuditVerdict::Incomplete => "incomplete",
-                AuditVerdict::Fail(verdict) => verdict.name(),
+            verdict: match self.verdict() {
+                Verdict::Undecided | Verdict::Interrupted => "incomplete",
+                verdict => verdict.name(),
             },
             presumes: PRESUMPTION,
             version: audit.scenario.cluster.release.to_string(),

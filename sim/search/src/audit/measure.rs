@@ -81,7 +81,8 @@ pub fn measure<'a>(
     };
     let (run, verdict) = (Finished { scenario, report: &outcome.report }, outcome.report.verdict);
     let violation =
-        (!matches!(verdict, Verdict::Pass | Verdict::Expectation | Verdict::Liveness)).then_some(verdict);
+        (!matches!(verdict, Verdict::Pass | Verdict::Undecided | Verdict::Expectation | Verdict::Liveness))
+            .then_some(verdict);
     let mut impacts = BTreeMap::new();
     for topic in scenario.topics.iter().filter(|topic| audit.topic(&topic.name).is_some()) {
         impacts.extend(

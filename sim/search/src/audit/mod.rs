@@ -42,4 +42,3 @@ pub use probes::Probe;
 pub use results::{Effect, Impact, Results, Run, Subject};
 pub use sample::{Sample, SampleSize};
 pub use standing::FINDING_NAMES;
-pub use verdict::AuditVerdict;

@@ -11,6 +11,7 @@ use crate::audit::findings::{Diagnosis, Finding};
 use crate::audit::plan::Audit;
 use crate::audit::results::{Impact, Run, Subject};
 use crate::audit::sample::SampleSize;
+use crate::sweep::pool::StopReason;
 
 /// The most findings that the terminal shows in full.
 const MAX_FINDINGS: usize = 20;
@@ -28,6 +29,7 @@ pub struct Summary<'a> {
     pub command_for_rendered: String,
     /// The number of runs that were planned.
     pub planned: u64,
+    pub ended: StopReason,
     /// What the first seed has simulated.
     pub simulated: SampleSize,
     /// The faults and probes that the user has left out.
@@ -178,7 +180,7 @@ impl Summary<'_> {
             let is_command = line.starts_with(' ');
             text += &if is_command { format!("{}\n", sanitize_line(&line)) } else { wrapped("", &line) };
         }
-        format!("{text}{}\n", self.verdict())
+        format!("{text}{}\n", self.verdict_line())
     }
 
     pub fn limits(&self) -> String {

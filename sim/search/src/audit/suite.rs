@@ -1,9 +1,7 @@
-//! The findings of an audit as test cases, for JUnit, SARIF and GitHub.
+//! The checks of an audit, which give its verdict.
 
-use reports::Verdict;
-use reports::ci::{
-    AUDIT_FINDING, Case, DIFFERENCE_WARNING, Failure, Outcome, Suite, UNREAD_WARNING, UNUSED_ENTRY_WARNING,
-};
+use reports::ci::{AUDIT_FINDING, DIFFERENCE, Suite, UNREAD, UNUSED_ENTRY_WARNING};
+use reports::{Check, Remark, Verdict};
 use scenario::Caveat;
 
 use crate::audit::accepted::FindingId;
@@ -11,16 +9,26 @@ use crate::audit::findings::Finding;
 use crate::audit::results::Subject;
 use crate::audit::show::Summary;
 use crate::audit::standing::{JudgedCaveat, Standing};
-use crate::audit::verdict::AuditVerdict;
+use crate::sweep::show::SweepInfo;
 
 impl Summary<'_> {
-    /// Returns a case for each finding, for each difference, and for each subject that passes.
     pub fn suite(&self, file: String, seconds: f64) -> Suite {
-        let (diagnosis, scenario) = (self.diagnosis, &self.audit.scenario);
-        let mut cases = self.cases_of_findings();
-        cases.extend(
-            diagnosis.differences.iter().filter_map(|difference| self.case_of_difference(difference)),
-        );
+        let lines = [self.verdict_line(), self.limits()];
+        let lines = lines.into_iter().chain(self.skipped_line()).chain(self.undecided_line());
+        Suite {
+            name: format!("audit of {}", self.audit.scenario.name),
+            file,
+            seconds,
+            summary: Some(Vec::from_iter(lines).join("\n")),
+            checks: self.checks(),
+        }
+    }
+
+    /// Returns a check for each finding, for each difference, for what is undecided, and for each subject that passes.
+    pub(super) fn checks(&self) -> Vec<Check> {
+        let diagnosis = self.diagnosis;
+        let mut checks = self.checks_of_findings();
+        checks.extend(diagnosis.differences.iter().filter_map(|it| self.check_of_difference(it)));
         for (line, text) in self.unused_entries() {
             let note = Caveat {
                 text,
@@ -28,93 +36,86 @@ impl Summary<'_> {
                 line: Some(line),
                 ..Caveat::default()
             };
-            cases.push(case(note.text.clone(), Outcome::Warned(of_caveat(&note, UNUSED_ENTRY_WARNING))));
+            checks.push(Check::warned(&note.text, of_caveat(&note, UNUSED_ENTRY_WARNING)));
         }
-        cases.extend(self.undecided_line().map(|text| case("undecided".to_owned(), Outcome::Skipped(text))));
+        checks.extend(self.undecided_line().map(|text| Check::undecided("undecided", 1, text)));
 
-        // JUnit has no warnings, and a report without this case would be plainly green.
-        if matches!(self.outcome(), AuditVerdict::Conditional | AuditVerdict::Incomplete) {
-            cases.push(case("the real cluster".to_owned(), Outcome::Skipped(self.verdict())));
-        }
+        let runs = diagnosis.results.runs;
+        let info = SweepInfo { planned: self.planned, ended: self.ended, search: false, wall_seconds: 0.0 };
+        checks.extend(info.unfinished(runs, &format!("{runs} of {} runs were made", self.planned)));
+
         let passing = diagnosis.results.worst_runs().into_iter().filter(|run| !run.impact.fails());
-        cases.extend(passing.map(|run| case(run.subject.to_string(), Outcome::Passed)));
-        let lines: Vec<String> = [self.verdict(), self.limits()]
-            .into_iter()
-            .chain(self.skipped_line())
-            .chain(self.undecided_line())
-            .collect();
-        Suite {
-            name: format!("audit of {}", scenario.name),
-            file,
-            seconds,
-            summary: Some(lines.join("\n")),
-            cases,
-        }
+        checks.extend(passing.map(|run| Check::held(run.subject.to_string())));
+        checks
     }
 
-    fn cases_of_findings(&self) -> Vec<Case> {
+    fn checks_of_findings(&self) -> Vec<Check> {
         let diagnosis = self.diagnosis;
-        let judged = |failure: Failure, id: &FindingId, standing: &Standing| {
-            self.judged_case("", failure, id, standing, |it| Outcome::Failed(vec![it]))
-        };
+        let verdict = diagnosis.verdict();
+        let judged =
+            |remark, id: &FindingId, standing: &Standing| self.judged("", remark, id, standing, verdict);
 
-        let mut cases = Vec::new();
+        let mut checks = Vec::new();
         for defect in &diagnosis.defects {
-            cases.extend(judged(
+            checks.extend(judged(
                 of_caveat(defect, AUDIT_FINDING),
                 &FindingId::of_caveat(defect),
                 &Standing::Open,
             ));
         }
         for finding in diagnosis.findings.iter().chain(&diagnosis.findings_set_aside) {
-            cases.extend(judged(self.failure(finding), &finding.id, &finding.standing));
+            checks.extend(judged(self.failure(finding), &finding.id, &finding.standing));
         }
         for JudgedCaveat { caveat, id, standing } in &diagnosis.defects_set_aside {
-            cases.extend(judged(of_caveat(caveat, AUDIT_FINDING), id, standing));
+            checks.extend(judged(of_caveat(caveat, AUDIT_FINDING), id, standing));
         }
-        cases
+
+        // No entry accepts a broken guarantee or an assertion.
+        if verdict.is_failure() && diagnosis.count() == 0 {
+            let remark = Remark::new(verdict.name(), format!("a run has ended with {}", verdict.label()));
+            checks.push(Check::new("the guarantees", verdict, vec![remark]));
+        }
+        checks
     }
 
-    fn case_of_difference(&self, JudgedCaveat { caveat, id, standing }: &JudgedCaveat) -> Option<Case> {
-        let (prefix, rule) = if caveat.is_unread {
-            ("not read: ", UNREAD_WARNING)
-        } else {
-            ("difference: ", DIFFERENCE_WARNING)
-        };
-        let mut warning = of_caveat(caveat, rule);
-        warning.detail.extend(
+    /// Until a difference is accepted, the runs say nothing sure about the real cluster.
+    fn check_of_difference(&self, JudgedCaveat { caveat, id, standing }: &JudgedCaveat) -> Option<Check> {
+        let (prefix, rule) =
+            if caveat.is_unread { ("not read: ", UNREAD) } else { ("difference: ", DIFFERENCE) };
+        let mut remark = of_caveat(caveat, rule);
+        remark.detail.extend(
             caveat.render.iter().map(|it| format!("\nAudit the rendered files: {}", self.pipeline(it))),
         );
-        self.judged_case(prefix, warning, id, standing, Outcome::Warned)
+        self.judged(prefix, remark, id, standing, Verdict::Undecided)
     }
 
-    /// Returns the case of a finding or a difference, unless it is undecided.
-    fn judged_case(
+    /// Returns the check of a finding or a difference, unless it rests on a guess. Those share one check.
+    fn judged(
         &self,
         prefix: &str,
-        mut remark: Failure,
+        mut remark: Remark,
         id: &FindingId,
         standing: &Standing,
-        if_open: fn(Failure) -> Outcome,
-    ) -> Option<Case> {
+        if_open: Verdict,
+    ) -> Option<Check> {
         let name = format!("{prefix}{}", remark.message);
         match standing {
             Standing::Open => {
                 remark.detail +=
                     &format!("\nTo accept it, add to {}: {}", self.accepted.file, self.accepted.suggest(id));
-                Some(case(name, if_open(remark)))
+                Some(Check::new(name, if_open, vec![remark]))
             }
             Standing::Accepted { reason } => {
                 remark.detail = format!("Accepted: {reason}\n{}", remark.detail);
-                Some(case(format!("accepted: {name}"), Outcome::Accepted { remark, reason: reason.clone() }))
+                Some(Check { remarks: vec![remark], ..Check::excused(format!("accepted: {name}"), reason) })
             }
             Standing::Undecided { .. } => None,
         }
     }
 
-    fn failure(&self, finding: &Finding) -> Failure {
+    fn failure(&self, finding: &Finding) -> Remark {
         let edit = finding.edits.first();
-        Failure {
+        Remark {
             rule: AUDIT_FINDING.to_owned(),
             error: finding.worst().subject == Subject::Cluster && self.diagnosis.verdict() == Verdict::Crash,
             file: edit.map(|edit| edit.file.clone()),
@@ -126,12 +127,8 @@ impl Summary<'_> {
     }
 }
 
-fn case(name: String, outcome: Outcome) -> Case {
-    Case { name, seconds: 0.0, line: 1, outcome }
-}
-
-fn of_caveat(caveat: &Caveat, rule: &str) -> Failure {
-    Failure {
+fn of_caveat(caveat: &Caveat, rule: &str) -> Remark {
+    Remark {
         rule: rule.to_owned(),
         error: false,
         // A file without a line may be the address of a running cluster, or several files.

@@ -13,16 +13,6 @@ use crate::audit::standing::{JudgedCaveat, Standing};
 /// The import does not check health checks, start order, images or permissions.
 pub const PRESUMPTION: &str = "a cluster that starts";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AuditVerdict {
-    Pass,
-    /// Nothing has failed, but the copy has differences that the team has not accepted.
-    Conditional,
-    /// Nothing is known to fail, but runs are missing, or failures are undecided.
-    Incomplete,
-    Fail(Verdict),
-}
-
 /// What has failed in the copy, but may not in the real cluster. It leaves out the cause, which would be a guess.
 pub struct UndecidedFailure<'a> {
     pub subjects: Vec<String>,
@@ -30,28 +20,19 @@ pub struct UndecidedFailure<'a> {
 }
 
 impl<'a> Summary<'a> {
-    pub fn outcome(&self) -> AuditVerdict {
-        match self.diagnosis.verdict() {
-            Verdict::Pass if self.lacks_runs() || !self.undecided().is_empty() => AuditVerdict::Incomplete,
-            Verdict::Pass if !self.open_differences().is_empty() => AuditVerdict::Conditional,
-            Verdict::Pass => AuditVerdict::Pass,
-            verdict => AuditVerdict::Fail(verdict),
-        }
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of_checks(&self.checks())
     }
 
     /// Returns the last line of a report.
-    pub fn verdict(&self) -> String {
+    pub fn verdict_line(&self) -> String {
         let runs = self.diagnosis.results.runs;
         let planned = counted(self.planned, "run");
-        let result = match self.outcome() {
-            AuditVerdict::Pass => format!("PASS: {}", counted(runs, "run")),
-            AuditVerdict::Conditional => format!("CONDITIONAL PASS: {}", counted(runs, "run")),
-            AuditVerdict::Incomplete => format!("INCOMPLETE: {runs} of {planned}"),
-            AuditVerdict::Fail(_) => {
-                format!("FAIL: {} in {runs} of {planned}", counted(self.diagnosis.count() as u64, "finding"))
-            }
-        };
-        result + &self.clauses()
+        let mut result = if self.lacks_runs() { format!("{runs} of {planned}") } else { planned.clone() };
+        if self.diagnosis.verdict().is_failure() {
+            result = format!("{} in {runs} of {planned}", counted(self.diagnosis.count() as u64, "finding"));
+        }
+        format!("{}: {result}{}", self.verdict().word(), self.clauses())
     }
 
     /// Returns what follows the number of runs in the verdict.
@@ -60,13 +41,12 @@ impl<'a> Summary<'a> {
         let accepted = self.accepted_lines().len();
         let differences = self.open_differences();
         let others = differences.iter().filter(|it| !it.caveat.is_unread).count();
-        let has_passed = matches!(self.outcome(), AuditVerdict::Pass | AuditVerdict::Conditional);
         let all = [
             (undecided > 0).then(|| counted(undecided, "undecided result")),
             (others < differences.len()).then(|| "part of your cluster was not read".to_owned()),
             reports::scope::differences(others as u64),
             (accepted > 0).then(|| format!("{accepted} accepted")),
-            has_passed.then(|| format!("presumes {PRESUMPTION}")),
+            (self.verdict() == Verdict::Pass).then(|| format!("presumes {PRESUMPTION}")),
         ];
         all.into_iter().flatten().fold(String::new(), |text, clause| text + "; " + &clause)
     }

@@ -56,6 +56,7 @@ impl Question {
                 InvariantStatus::Broken => Some(false),
                 _ => None,
             },
+            Question::Checks if report.verdict == Verdict::Undecided => None,
             Question::Checks => Some(passes_other_checks(outcome)),
         }
     }
@@ -101,7 +102,9 @@ impl PlanResult {
         let (summary, outcome) = match run {
             Ok(outcome) => {
                 let failure = FailureKind::of(&outcome);
-                (RunSummary { failure, ..RunSummary::from_report(case, &outcome.report) }, Some(outcome))
+                let summary = RunSummary::from_report(case, &outcome.report);
+                // The faults are those of the plan, and not the user's.
+                (RunSummary { failure, fault_steps: Vec::new(), ..summary }, Some(outcome))
             }
             Err(RunError::Crash(crash)) => {
                 (RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()), None)

@@ -160,7 +160,7 @@ impl CaseAnswers {
 
         let rank = |plan: &TriedPlan| (Reverse(plan.summary.verdict.severity()), plan.order());
         let is_worst = self.worst.as_ref().is_none_or(|worst| rank(tried) < rank(worst));
-        if tried.summary.verdict != Verdict::Pass && is_worst {
+        if tried.summary.verdict.is_failure() && is_worst {
             self.worst = Some(tried.clone());
         }
     }

@@ -106,7 +106,7 @@ impl ShardLines {
         let mut tried = TriedPlan { entry, summary };
 
         let known = self.seen.entry(search_of(&tried)).or_default().entry(place_of(&tried)).or_default();
-        if self.merged.add(sweep, known, &mut tried.summary, merge::build_of(&line))? {
+        if self.merged.add(sweep, known, &mut tried.summary, &line)? {
             if tried.summary.verdict == Verdict::Nondeterministic {
                 tried.entry.broken = vec![Question::Checks];
             }

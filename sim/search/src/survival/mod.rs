@@ -5,7 +5,7 @@
 //! question. [`lines`] writes and merges the results of shards. [`report`], [`json`] and [`ci`] render the outcome.
 
 pub mod answers;
-pub mod ci;
+pub mod checks;
 pub mod json;
 pub mod lines;
 pub mod report;

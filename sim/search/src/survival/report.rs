@@ -24,8 +24,6 @@ pub struct SurvivalReport<'a> {
     pub survival: Survival,
     pub examples: Vec<CounterExample>,
     pub ended: StopReason,
-    /// True if the sweep looks for a failure, and so need not try all plans.
-    pub until_violation: bool,
     pub wall_seconds: f64,
 }
 
@@ -40,12 +38,13 @@ impl SurvivalReport<'_> {
         SweepInfo {
             planned: self.totals.runs + u64::from(!self.survival.is_complete()),
             ended: self.ended,
-            search: self.until_violation,
+            // An answer holds only for all plans of so many faults, so a search of some of them has shown nothing.
+            search: false,
             wall_seconds: self.wall_seconds,
         }
     }
 
-    fn is_shard(&self) -> bool {
+    pub(super) fn is_shard(&self) -> bool {
         self.sweep.shard.1 > 1
     }
 
@@ -165,11 +164,10 @@ impl SurvivalReport<'_> {
         if self.survival.is_complete() {
             let _ = write!(plans, " of up to {}", faults(self.survival.max_faults));
         }
-        let mut text = match self.totals.runs - self.totals.count(Verdict::Pass) {
-            0 if self.survival.is_complete() && !self.is_shard() => format!("all {plans} passed"),
-            0 => format!("{plans} passed"),
-            failed => format!("{} of {plans} failed", thousands(failed)),
-        };
+        let mut text = show::tally(&plans, self.totals.failed(), self.totals.count(Verdict::Undecided));
+        if self.totals.worst() == Verdict::Pass && self.survival.is_complete() && !self.is_shard() {
+            text.insert_str(0, "all ");
+        }
         text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info());
         if !self.survival.is_complete() {
             let _ = write!(text, ", {}", self.depth());
@@ -184,7 +182,7 @@ impl SurvivalReport<'_> {
     }
 
     /// Renders the summary for the terminal. `pages` is the list of HTML pages.
-    pub fn page(&self, verbosity: Verbosity, pages: &str) -> String {
+    pub fn page(&self, verbosity: Verbosity, pages: &str, verdict: Verdict) -> String {
         let info = self.info();
         let mut page = String::new();
         if verbosity == Verbosity::Verbose {
@@ -194,7 +192,7 @@ impl SurvivalReport<'_> {
         }
 
         if verbosity == Verbosity::Quiet {
-            let failed = self.examples.iter().find(|example| example.tried.summary.verdict != Verdict::Pass);
+            let failed = self.examples.iter().find(|example| example.tried.summary.verdict.is_failure());
             page.extend(failed.and_then(|example| example.reproduce.clone()).map(|command| command + "\n"));
         } else {
             self.enumerated().iter().for_each(|line| wrapped(&mut page, "", line));
@@ -208,7 +206,7 @@ impl SurvivalReport<'_> {
                 .for_each(|line| wrapped(&mut page, "", line));
         }
         self.scope().iter().for_each(|line| wrapped(&mut page, "", line));
-        let _ = writeln!(page, "{}  {}", info.status(&self.totals).word(), self.result());
+        let _ = writeln!(page, "{}  {}", verdict.word(), self.result());
         page
     }
 

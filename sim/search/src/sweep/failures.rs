@@ -197,7 +197,10 @@ impl FailureGroup {
                 self.first.verdict.label().to_lowercase()
             }
         };
-        format!("{} failed: {what}", counted(self.runs(), "run"))
+        match self.first.verdict {
+            Verdict::Undecided => format!("{} undecided", counted(self.runs(), "run")),
+            _ => format!("{} failed: {what}", counted(self.runs(), "run")),
+        }
     }
 
     /// Returns the seeds of each case as a line, with at most `max_ranges` ranges.

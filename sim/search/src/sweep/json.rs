@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use reports::ci::{self, Suite};
 use reports::withheld::WithheldFaults;
 use reports::{InvariantKind, InvariantStatus, Verdict};
 use scenario::event_names;
@@ -135,6 +136,17 @@ pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, 
         Value::Object(keys) => keys,
         _ => unreachable!("a struct is serialized as an object"),
     }
+}
+
+/// Returns the keys with the verdict of a whole sweep, which can be undecided although each run has passed.
+pub fn verdict_keys(suites: &[Suite]) -> Map<String, Value> {
+    let checks = suites.iter().flat_map(|suite| &suite.checks);
+    let undecided =
+        checks.filter(|check| check.verdict == Verdict::Undecided).flat_map(|check| &check.remarks);
+    Map::from_iter([
+        ("verdict".to_owned(), ci::verdict(suites).name().into()),
+        ("undecided".to_owned(), undecided.map(|remark| remark.message.as_str()).collect()),
+    ])
 }
 
 fn case<'a>(plan: &'a Plan, fold: &SweepTotals, index: usize) -> Case<'a> {

@@ -1,8 +1,8 @@
 //! Merges the result files of shards that ran elsewhere, as if the whole sweep had run here.
 //!
 //! A run that appears in several files (a shard was repeated because its worker was lost) counts once, and
-//! must have the same digest in all of them. A difference between two builds is an input error, not
-//! nondeterminism. Missing runs are reported.
+//! must have the same digest in all of them. Two builds make other runs of the same seeds, so their files are
+//! refused. Missing runs are reported.
 
 use std::io::BufRead;
 use std::path::{Path, PathBuf};
@@ -27,8 +27,8 @@ pub struct Merged {
     pub missing: Option<(u64, u64, usize)>,
     /// The number of runs that appeared more than once.
     pub repeated: u64,
-    /// The builds that wrote the lines, in the order of their first lines.
-    pub builds: Vec<String>,
+    /// The build that wrote the lines.
+    build: Option<String>,
 }
 
 const RUN_AGAIN: &str = "run that part again to rewrite its file";
@@ -59,8 +59,8 @@ pub enum BadLine {
     Truncated,
     #[error(transparent)]
     Invalid(LineError),
-    #[error("seed {seed} has different results in two builds: {build} and {other}")]
-    BuildsDiffer { seed: u64, build: String, other: String },
+    #[error("this run was made by {build}, and the runs before it by {other}")]
+    BuildsDiffer { build: String, other: String },
 }
 
 impl BadLine {
@@ -75,8 +75,6 @@ impl BadLine {
     }
 }
 
-/// The bits of a run's entry that hold the index of its build in [`Merged::builds`]. The others are a hash of its result.
-const BUILD_BITS: u64 = 0xffff;
 /// The name of a build whose lines have no `build`.
 const UNNAMED_BUILD: &str = "highwater 0.1.0";
 
@@ -92,7 +90,7 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     for path in files {
         read(plan, path, |mut summary, line| {
             let known = &mut seen[plan.global_index(summary.seed, summary.case) as usize];
-            merged.add(plan, known, &mut summary, build_of(line)).map(drop)
+            merged.add(plan, known, &mut summary, line).map(drop)
         })?;
     }
     let missing = seen.iter().filter(|seen| **seen == 0).count() as u64;
@@ -105,44 +103,39 @@ pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
 
 impl Merged {
     /// Adds a line, or returns false if it repeats an earlier one. `known` is the entry of its run, which is 0 at first.
-    /// It is an error if another build has another result for the same run.
     pub(crate) fn add(
         &mut self,
         plan: &Plan,
         known: &mut u64,
         summary: &mut RunSummary,
-        build: &str,
+        line: &Value,
     ) -> Result<bool, BadLine> {
-        let index = self.builds.iter().position(|known| known == build).unwrap_or_else(|| {
-            self.builds.push(build.to_owned());
-            self.builds.len() - 1
-        });
-        let index = (index as u64).min(BUILD_BITS);
-        let hash = xxh3_64(format!("{} {}", summary.verdict.name(), summary.digest).as_bytes());
-        let hash = hash.max(BUILD_BITS + 1) & !BUILD_BITS;
-        if *known & !BUILD_BITS == hash {
+        check_build(&mut self.build, line)?;
+
+        let hash = xxh3_64(format!("{} {}", summary.verdict.name(), summary.digest).as_bytes()).max(1);
+        if *known == hash {
             self.repeated += 1;
             return Ok(false);
         }
         if *known != 0 {
-            if *known & BUILD_BITS != index {
-                let other = self.builds[(*known & BUILD_BITS) as usize].clone();
-                return Err(BadLine::BuildsDiffer { seed: summary.seed, build: build.to_owned(), other });
-            }
             self.repeated += 1;
             summary.verdict = Verdict::Nondeterministic;
             summary.failure = None;
             summary.reason = "Two files have this run with different digests.".to_owned();
         }
-        *known = hash | index;
+        *known = hash;
         self.totals.add(plan, summary);
         Ok(true)
     }
 }
 
-/// Returns the build that has written a line.
-pub fn build_of(line: &Value) -> &str {
-    line["build"].as_str().unwrap_or(UNNAMED_BUILD)
+/// Refuses a line that another build has written than the lines before it. `first` remembers theirs.
+pub fn check_build(first: &mut Option<String>, line: &Value) -> Result<(), BadLine> {
+    let build = line["build"].as_str().unwrap_or(UNNAMED_BUILD);
+    match first.get_or_insert_with(|| build.to_owned()) {
+        other if other == build => Ok(()),
+        other => Err(BadLine::BuildsDiffer { build: build.to_owned(), other: other.clone() }),
+    }
 }
 
 /// Passes each run of a file to `on_run`, with its whole line.

@@ -37,6 +37,8 @@ pub struct Skipped {
     pub path: std::path::PathBuf,
     /// Completes a sentence that begins with the path, such as `is not a scenario`.
     pub reason: &'static str,
+    /// True if it leads to a scenario that the sweep does not run.
+    pub hides_scenario: bool,
 }
 
 impl Skipped {

@@ -1,57 +1,21 @@
-//! Renders the outcome of a sweep as an 80-column summary and as a test suite for CI systems.
+//! Renders the outcome of a sweep as an 80-column summary.
 
 use std::fmt::Write;
-use std::ops::Range;
 
-use reports::ci::{Case as CiCase, Failure, Outcome, SKIPPED_WARNING, Suite, UNREACHED_INVARIANT};
+use reports::ci::{self, Suite};
 use reports::plain::{counted, thousands};
 use reports::terminal::{Verbosity, WIDTH};
-use reports::{INVARIANT, InvariantKind, Verdict, invariant_title};
+use reports::{Check, Verdict, invariant_title};
 use scenario::events::{EventKind, event_names};
 use sim::runner::environment::apache;
 
-use super::failures::FailureKind;
 use super::invariants::{InvariantTally, RunKey};
-use super::plan::{Plan, Skipped};
+use super::plan::Plan;
 use super::pool::StopReason;
-use super::summary::RunSummary;
 use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
 
 /// The most ranges of seeds that the terminal lists for one failure.
 pub const MAX_SEED_RANGES: usize = 10;
-
-/// The verdict on many runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    Pass,
-    /// Nothing failed, but the cluster differs from the real one.
-    Conditional,
-    Fail,
-    Unfinished,
-    Interrupted,
-}
-
-impl Status {
-    /// A failure counts however the runs have ended.
-    pub fn of(worst: Verdict, ended: StopReason, lacks_runs: bool) -> Status {
-        match ended {
-            _ if worst != Verdict::Pass => Status::Fail,
-            StopReason::Interrupted => Status::Interrupted,
-            _ if lacks_runs => Status::Unfinished,
-            _ => Status::Pass,
-        }
-    }
-
-    pub fn word(self) -> &'static str {
-        match self {
-            Status::Pass => "PASS",
-            Status::Conditional => "CONDITIONAL PASS",
-            Status::Fail => "FAIL",
-            Status::Unfinished => "UNFINISHED",
-            Status::Interrupted => "INTERRUPTED",
-        }
-    }
-}
 
 /// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
@@ -66,44 +30,30 @@ pub struct SweepInfo {
 }
 
 impl SweepInfo {
-    pub fn status(&self, totals: &SweepTotals) -> Status {
-        let is_cut_short = matches!(self.ended, StopReason::Stopped | StopReason::OutputClosed)
-            && totals.runs < self.planned;
-        Status::of(self.verdict(totals), self.ended, is_cut_short || self.lacks_runs(totals))
-    }
-
-    /// Returns the verdict that decides the exit code. A `sometimes` that no run has reached is an unmet expectation.
-    pub fn verdict(&self, totals: &SweepTotals) -> Verdict {
-        match totals.worst() {
-            Verdict::Pass if self.is_whole(totals) && totals.unreached_invariants() > 0 => {
-                Verdict::Expectation
-            }
-            worst => worst,
-        }
-    }
-
     /// Returns true if the totals have every run of every shard. Otherwise a missing run may reach a `sometimes`.
     pub(super) fn is_whole(&self, totals: &SweepTotals) -> bool {
         !totals.is_shard && totals.runs >= self.planned
     }
 
-    /// Returns true if runs are missing that should have been executed.
-    pub fn lacks_runs(&self, totals: &SweepTotals) -> bool {
-        let wanted = match self.ended {
-            StopReason::Done | StopReason::Interrupted => true,
-            StopReason::OutOfTime => !self.search || totals.runs == 0,
-            StopReason::Stopped | StopReason::OutputClosed => false,
+    /// Returns the check that all runs were made, unless it holds. `progress` says how far the command got.
+    pub fn unfinished(&self, made: u64, progress: &str) -> Option<Check> {
+        // A search has no last run that it must reach.
+        let is_enough = self.search && self.ended == StopReason::OutOfTime && made > 0;
+        let verdict = match self.ended {
+            StopReason::Interrupted => Verdict::Interrupted,
+            _ if made < self.planned && !is_enough => Verdict::Undecided,
+            _ => return None,
         };
-        wanted && totals.runs < self.planned
+
+        let reason = self.stop_reason().unwrap_or("the others are in none of the files");
+        Some(Check::unfinished("all runs were made", verdict, format!("{progress}: {reason}")))
     }
 
     /// Describes why the sweep ended before its last run.
     fn stop_reason(&self) -> Option<&'static str> {
         match self.ended {
             StopReason::Done => None,
-            StopReason::Stopped if self.search => {
-                Some("stopped at the first run that did not pass (--until-violation)")
-            }
+            StopReason::Stopped if self.search => Some("stopped at the first failure (--until-violation)"),
             StopReason::Stopped => Some("stopped at the first failure"),
             StopReason::OutOfTime => Some("stopped early: the time budget (--budget) ran out"),
             StopReason::Interrupted => Some("interrupted"),
@@ -144,7 +94,13 @@ pub(crate) fn tables(page: &mut String, plan: &Plan, totals: &SweepTotals) {
 }
 
 /// Renders what the verdict covers, and the verdict as the last line.
-pub fn footer(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+pub fn footer(
+    verbosity: Verbosity,
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    suites: &[Suite],
+) -> String {
     let mut page = String::new();
     if verbosity != Verbosity::Quiet {
         page.push('\n');
@@ -155,17 +111,35 @@ pub fn footer(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &Sw
         invariants(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
     }
     scope(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
-    let _ = writeln!(page, "{}  {}", info.status(totals).word(), result(plan, totals, info));
+    gaps(suites).iter().for_each(|line| wrapped(&mut page, "", line));
+    let _ = writeln!(page, "{}  {}", ci::verdict(suites).word(), result(plan, totals, info));
     page
+}
+
+/// Returns a line for each check that is undecided for another reason than a missing run, which the result tells of.
+pub fn gaps(suites: &[Suite]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for suite in suites {
+        let label = if suites.len() > 1 { format!("{}: ", suite.name) } else { String::new() };
+        let gaps = suite.checks.iter().flat_map(|check| &check.remarks).filter(|it| it.is_gap());
+        lines.extend(gaps.map(|gap| format!("{label}undecided: {}", gap.message)));
+    }
+    lines
+}
+
+/// Returns a text such as `3 of 100 runs failed, 2 undecided`. `runs` is the number of all runs with its noun.
+pub fn tally(runs: &str, failed: u64, undecided: u64) -> String {
+    match (failed, undecided) {
+        (0, 0) => format!("{runs} passed"),
+        (0, _) => format!("{} of {runs} undecided", thousands(undecided)),
+        (_, 0) => format!("{} of {runs} failed", thousands(failed)),
+        _ => format!("{} of {runs} failed, {} undecided", thousands(failed), thousands(undecided)),
+    }
 }
 
 /// Returns the text beside the verdict, such as `3 of 100 runs failed, seeds 1..100`.
 pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
-    let runs = counted(totals.runs, "run");
-    let mut text = match totals.runs - totals.count(Verdict::Pass) {
-        0 => format!("{runs} passed"),
-        failed => format!("{} of {runs} failed", thousands(failed)),
-    };
+    let mut text = tally(&counted(totals.runs, "run"), totals.failed(), totals.count(Verdict::Undecided));
     text += &scenarios_and_unreached(plan, totals, info);
     if totals.runs < info.planned {
         let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
@@ -181,7 +155,8 @@ pub(crate) fn scenarios_and_unreached(plan: &Plan, totals: &SweepTotals, info: &
         let scenarios = totals.by_scenario(plan);
         let all = counted(scenarios.len() as u64, "scenario");
         let started = scenarios.iter().filter(|(_, totals)| totals.runs > 0).count();
-        let _ = match scenarios.iter().filter(|(_, totals)| totals.worst() != Verdict::Pass).count() {
+        let _ = match scenarios.iter().filter(|(_, totals)| totals.count(Verdict::Pass) < totals.runs).count()
+        {
             0 if started == scenarios.len() => write!(text, " in {all}"),
             0 => write!(text, " in {started} of {all}"),
             failed => write!(text, " in {failed} of {all}"),
@@ -399,7 +374,7 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
 
 /// Returns the lines on how many invariants held, how close each own one came, and which were never reached.
 pub fn invariants(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String> {
-    let has_passed = totals.worst() == Verdict::Pass;
+    let has_passed = totals.count(Verdict::Pass) == totals.runs;
     let mut lines = Vec::from_iter(totals.invariant_counts().summary().filter(|_| has_passed));
 
     for (cases, own) in totals.by_scenario(plan) {
@@ -415,7 +390,7 @@ pub fn invariants(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<St
 }
 
 /// Says what it means for the sweep that none of these runs has reached a `sometimes`.
-fn unreached(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> String {
+pub(super) fn unreached(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> String {
     let title = invariant_title(&tally.name, tally.line);
     if info.is_whole(totals) {
         format!("no run reached {title}: use more seeds, or change the scenario so that it can occur")
@@ -452,176 +427,11 @@ fn allowed(totals: &SweepTotals) -> Vec<String> {
     lines
 }
 
-fn summary_of_counts(totals: &SweepTotals) -> Option<String> {
+pub(super) fn summary_of_counts(totals: &SweepTotals) -> Option<String> {
     let summary = totals.counts.summary(&[]);
     match totals.counted_runs {
         0 => None,
         all if all == totals.runs => Some(summary),
         some => Some(format!("in {some} of the runs: {summary}")),
-    }
-}
-
-/// Returns the result of a sweep for CI systems, as a suite for each scenario. `file` is the path of the only one.
-pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -> Vec<Suite> {
-    let mut suites = suites_of_runs(plan, totals, info, file, |own, indexes| ci_cases(plan, own, indexes));
-    for (suite, (indexes, own)) in suites.iter_mut().zip(totals.by_scenario(plan)) {
-        let planned = match plan.cases[indexes.start].member {
-            Some(_) => plan.shard_seeds() * indexes.len() as u64,
-            None => info.planned,
-        };
-        if info.lacks_runs(totals) && own.runs < planned {
-            suite.cases.push(unfinished(&format!("{} of {planned} runs were made", own.runs), info));
-        }
-    }
-    suites
-}
-
-/// Like [`suites`], without the missing runs. `test_cases` gets the totals of a scenario, and the indexes of its cases.
-pub(crate) fn suites_of_runs(
-    plan: &Plan,
-    totals: &SweepTotals,
-    info: &SweepInfo,
-    file: &str,
-    test_cases: impl Fn(&SweepTotals, Range<usize>) -> Vec<CiCase>,
-) -> Vec<Suite> {
-    let of_scenario = |(indexes, own): (Range<usize>, &SweepTotals)| {
-        let (name, file) = match &plan.cases[indexes.start].member {
-            Some(member) => (&member.name, member.file.as_str()),
-            None => (&plan.scenario, file),
-        };
-        let mut cases = test_cases(own, indexes);
-        let sometimes = own.invariants.tallies().into_iter().filter(|it| it.kind == InvariantKind::Sometimes);
-        cases.extend(sometimes.map(|tally| sometimes_case(tally, totals, info)));
-
-        // The runs of all scenarios are interleaved, so each gets a share of the time.
-        let share = if totals.runs == 0 { 1.0 } else { own.runs as f64 / totals.runs as f64 };
-        let seconds = info.wall_seconds * share;
-        Suite { name: name.clone(), file: file.to_owned(), seconds, summary: summary_of_counts(own), cases }
-    };
-    let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
-    suites.extend(plan.skipped.iter().map(skipped_suite));
-    suites
-}
-
-/// Returns the test case of a `sometimes` invariant. The other kinds fail the cases of their runs.
-fn sometimes_case(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> CiCase {
-    let name = invariant_title(&tally.name, 0);
-    let line = tally.line.max(1);
-    let outcome = if !tally.is_unreached() {
-        Outcome::Passed
-    } else if info.is_whole(totals) {
-        Outcome::Failed(vec![Failure {
-            rule: UNREACHED_INVARIANT.to_owned(),
-            error: false,
-            file: None,
-            line,
-            message: format!("{name} was never reached"),
-            detail: unreached(tally, totals, info),
-            reproduce: String::new(),
-        }])
-    } else {
-        Outcome::Skipped(unreached(tally, totals, info))
-    };
-    CiCase { name, seconds: 0.0, line, outcome }
-}
-
-/// Returns a suite with nothing but the warning about a skipped path.
-fn skipped_suite(skipped: &Skipped) -> Suite {
-    let warning = Failure {
-        rule: SKIPPED_WARNING.to_owned(),
-        error: false,
-        file: None,
-        line: 1,
-        message: skipped.warning(),
-        detail: String::new(),
-        reproduce: String::new(),
-    };
-    let case =
-        CiCase { name: "skipped".to_owned(), seconds: 0.0, line: 1, outcome: Outcome::Warned(warning) };
-    let file = skipped.path.display().to_string();
-    Suite { name: file.clone(), file, seconds: 0.0, summary: None, cases: vec![case] }
-}
-
-/// Returns a test case for each variant of a scenario with its options, failed by the runs that are shown.
-fn ci_cases(plan: &Plan, totals: &SweepTotals, indexes: Range<usize>) -> Vec<CiCase> {
-    let cases = indexes.map(|index| {
-        let runs: u64 =
-            totals.verdicts.iter().filter(|((c, _), _)| *c == index).map(|(_, count)| count).sum();
-        let failures: Vec<Failure> = totals
-            .failing
-            .values()
-            .filter(|summary| summary.case == index)
-            .map(|summary| failure(plan, summary))
-            .collect();
-        let passed = totals.verdicts.get(&(index, Verdict::Pass)).copied().unwrap_or(0);
-        let outcome = match (runs, failures.is_empty()) {
-            (0, _) => Outcome::Skipped("no runs were made".to_owned()),
-            (_, true) if passed == runs => Outcome::Passed,
-            // Other cases had failures of lower seeds, and only the first few are kept.
-            (_, true) => Outcome::Failed(vec![Failure {
-                rule: "sweep".to_owned(),
-                error: false,
-                file: None,
-                line: 1,
-                message: format!("{} of {runs} runs did not pass", runs - passed),
-                detail: String::new(),
-                reproduce: String::new(),
-            }]),
-            (_, false) => Outcome::Failed(failures),
-        };
-        CiCase { name: format!("{}: {runs} runs", plan.cases[index].name()), seconds: 0.0, line: 1, outcome }
-    });
-    cases.collect()
-}
-
-/// Returns a failing test case for the missing runs, whose outcome is unknown. `progress` says how far the sweep got.
-pub(crate) fn unfinished(progress: &str, info: &SweepInfo) -> CiCase {
-    let reason = info.stop_reason().unwrap_or("the others are in none of the files");
-    let failure = Failure {
-        rule: "unfinished".to_owned(),
-        error: false,
-        file: None,
-        line: 1,
-        message: format!("{progress}: {reason}"),
-        detail: String::new(),
-        reproduce: String::new(),
-    };
-    let outcome = Outcome::Failed(vec![failure]);
-    CiCase { name: "all runs were made".to_owned(), seconds: 0.0, line: 1, outcome }
-}
-
-/// Returns the entry of a failed run in a suite.
-pub fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
-    let promised = summary.violations.iter().find(|v| v.promised);
-    let deciding = match (promised, &summary.failure) {
-        (None, Some(FailureKind::Finding { checker, .. })) => Some(checker),
-        _ => promised.or(summary.violations.first()).map(|found| &found.name),
-    };
-    let invariant = match &summary.failure {
-        Some(FailureKind::Invariant { name }) => Some(invariant_title(name, 0)),
-        _ => None,
-    };
-    let rule = match (summary.verdict, deciding) {
-        (Verdict::Violation, _) if invariant.is_some() => INVARIANT.to_owned(),
-        (Verdict::Violation, Some(checker)) => checker.clone(),
-        (verdict, _) => verdict.name().to_owned(),
-    };
-
-    // A step that fails later decides the verdict, but the invariant may be its cause.
-    let mut detail = summary.reason.clone();
-    for broken in summary.invariants.iter().filter(|it| it.outcome == reports::InvariantStatus::Broken) {
-        if invariant != Some(invariant_title(&broken.name, 0)) {
-            detail += &format!("\n{} is broken too", invariant_title(&broken.name, broken.line));
-        }
-    }
-
-    Failure {
-        error: matches!(summary.verdict, Verdict::Crash | Verdict::Nondeterministic),
-        file: None,
-        line: summary.source_line,
-        message: format!("seed {}: {}", summary.seed, invariant.as_ref().unwrap_or(&rule)),
-        rule,
-        detail,
-        reproduce: plan.reproduce(summary.seed, summary.case),
     }
 }

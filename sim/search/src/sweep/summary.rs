@@ -8,7 +8,7 @@ use std::path::Path;
 
 use checkers::Checker;
 use reports::coverage::Sketch;
-use reports::scope::Counts;
+use reports::scope::{Counts, FaultStep};
 use reports::withheld::WithheldFaults;
 use reports::{RunReport, Verdict};
 use serde::Serialize;
@@ -50,6 +50,7 @@ pub struct RunSummary {
     pub warnings: BTreeSet<String>,
     /// The kinds of faults that took effect.
     pub faults: BTreeSet<String>,
+    pub fault_steps: Vec<FaultStep>,
     pub withheld: WithheldFaults,
     pub failure: Option<FailureKind>,
     /// Whether it has the failure that the sweep of a record looks for.
@@ -126,6 +127,8 @@ struct LineJson<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     invariants: &'a [InvariantSummary],
     built_in_invariants: usize,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    fault_steps: &'a [FaultStep],
 }
 
 #[derive(Serialize)]
@@ -182,13 +185,14 @@ impl RunSummary {
             longest_outage: report.outages.iter().map(|outage| round(outage.seconds())).reduce(f64::max),
             events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
             states: report.coverage.states.clone(),
-            source_line: reports::ci::failure_line(report),
+            source_line: report.failure_line(),
             warnings: warnings
                 .filter_map(|text| text.lines().next())
                 .map(str::to_owned)
                 .chain(logged)
                 .collect(),
             faults: report.scope.applied_verbs.iter().map(|verb| (*verb).to_owned()).collect(),
+            fault_steps: report.scope.fault_steps.clone(),
             withheld: report.scope.withheld_faults.clone(),
             failure: None,
             same_failure: None,
@@ -216,6 +220,7 @@ impl RunSummary {
             source_line: 1,
             warnings: BTreeSet::new(),
             faults: BTreeSet::new(),
+            fault_steps: Vec::new(),
             withheld: WithheldFaults::default(),
             failure: None,
             same_failure: None,
@@ -254,6 +259,7 @@ impl RunSummary {
             later_kafka_versions: &self.later_kafka_versions,
             invariants: &self.invariants,
             built_in_invariants: self.built_in_invariants,
+            fault_steps: &self.fault_steps,
         };
         reports::json::to_value(&json)
     }
@@ -304,6 +310,8 @@ impl RunSummary {
             |key: &'static str| if value[key].is_null() { Ok(BTreeSet::new()) } else { strings(key) };
         let invariants: Option<Vec<InvariantSummary>> =
             serde_json::from_value(value["invariants"].clone()).map_err(|_| lacks("invariants"))?;
+        let fault_steps: Option<Vec<FaultStep>> =
+            serde_json::from_value(value["fault_steps"].clone()).map_err(|_| lacks("fault_steps"))?;
         let withheld: Option<WithheldFaults> =
             serde_json::from_value(value["withheld"].clone()).map_err(|_| lacks("withheld"))?;
 
@@ -335,6 +343,7 @@ impl RunSummary {
             source_line: number("line")? as usize,
             warnings: optional_strings("warnings")?,
             faults: optional_strings("faults")?,
+            fault_steps: fault_steps.unwrap_or_default(),
             withheld: withheld.unwrap_or_default(),
             failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
             same_failure: value["same_failure"].as_bool(),

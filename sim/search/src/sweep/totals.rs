@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use checkers::Checker;
 use reports::coverage::Sketch;
-use reports::scope::Counts;
+use reports::scope::{Counts, FaultStep};
 use reports::withheld::WithheldFaults;
 use reports::{INVARIANT, InvariantCounts, InvariantKind, InvariantStatus, Verdict};
 
@@ -36,6 +36,9 @@ pub struct SweepTotals {
     pub violations: BTreeMap<String, Tally>,
     /// Empty in the totals of several scenarios, whose invariants may have equal names.
     pub invariants: InvariantTotals,
+    /// For the line, label and verb of each fault that the user has written, whether it took effect in any run. Like
+    /// `invariants`, it is empty in the totals of several scenarios.
+    pub(super) fault_steps: BTreeMap<(usize, String, String), bool>,
     /// The most built-in invariants that any run has checked.
     built_in_invariants: usize,
     /// True if other shards have further runs.
@@ -99,6 +102,9 @@ impl SweepTotals {
             None => self,
         };
         of_scenario.invariants.add((summary.seed, summary.case), &summary.invariants);
+        for FaultStep { step, verb, line, applied } in &summary.fault_steps {
+            *of_scenario.fault_steps.entry((*line, step.clone(), verb.clone())).or_default() |= applied;
+        }
     }
 
     fn invariants_of_each_scenario(&self) -> impl Iterator<Item = &InvariantTotals> {
@@ -245,11 +251,17 @@ impl SweepTotals {
 
     /// Returns the worst verdict of any run.
     pub fn worst(&self) -> Verdict {
-        self.verdicts
-            .keys()
-            .map(|(_, verdict)| *verdict)
-            .max_by_key(|v| v.severity())
-            .unwrap_or(Verdict::Pass)
+        Verdict::of(self.verdicts.keys().map(|(_, verdict)| *verdict))
+    }
+
+    /// Returns the verdicts of the runs of one case, each with its number of runs.
+    pub(crate) fn of_case(&self, case: usize) -> impl Iterator<Item = (Verdict, u64)> {
+        let own = self.verdicts.iter().filter(move |((index, _), _)| *index == case);
+        own.map(|((_, verdict), runs)| (*verdict, *runs))
+    }
+
+    pub fn failed(&self) -> u64 {
+        self.verdicts.iter().filter(|((_, verdict), _)| verdict.is_failure()).map(|(_, runs)| runs).sum()
     }
 
     /// Returns the number of runs with this verdict.

@@ -131,6 +131,7 @@ impl ScenarioRunner {
         self.lead_with_missing_feature(&mut report);
         report.scope = self.scope(probe, &report);
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
+        report.fold_checks();
         scenario.secrets.hide_in_report(&mut report);
         report
     }

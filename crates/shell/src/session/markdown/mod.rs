@@ -88,9 +88,9 @@ impl Sheet {
         self.parts.is_empty() && self.lines.is_empty()
     }
 
-    /// True if no command so far was refused or skipped. A sheet may well have commands that fail on purpose.
-    pub fn is_complete(&self) -> bool {
-        self.summary.is_complete()
+    /// Returns the worst verdict of the lines so far.
+    pub fn verdict(&self) -> reports::Verdict {
+        self.summary.verdict()
     }
 
     /// Runs the next line, follows the next paragraph, or decides what the next block is.
@@ -158,6 +158,7 @@ impl Sheet {
         let reader = shell.foreground_job().filter(|_| shell.is_reading_input());
         shell.sheet.skipped_program = false;
         let node_steps = mentions::node_steps(shell);
+        self.summary.read_mark(self.command_line, line);
         self.hold_trailing_comment(shell, number, line);
         shell.take_line(line);
         if self.lines.is_empty() {

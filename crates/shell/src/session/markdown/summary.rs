@@ -1,13 +1,17 @@
 //! The lines of a sheet that did not run as written, and the summary that lists them.
 
-use wire::sorted::SortedMap;
+use reports::Verdict;
+use wire::sorted::{SortedMap, SortedSet};
+
+/// The comment with which a sheet says that it intends the failure of a command.
+const MAY_FAIL: &str = "# may fail";
 
 /// The problem of a line. If several apply, the last one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Problem {
     /// A sentence names a broker, and seems to ask for nothing more than the sheet's commands do.
     NamesBroker,
-    /// An instruction in the text was not followed. It may be optional.
+    /// An instruction in the text was not followed.
     NotFollowed,
     /// A line of a producer was taken for a remark, as a whole or in part.
     NotSent,
@@ -24,6 +28,28 @@ pub(super) enum Problem {
     Skipped,
     BrokenFence,
     Refused,
+}
+
+impl Problem {
+    fn verdict(self) -> Verdict {
+        match self {
+            Problem::NamesBroker
+            | Problem::NotSent
+            | Problem::StartedAgain
+            | Problem::NoInput
+            | Problem::Unfinished => Verdict::Pass,
+            Problem::NotFollowed => Verdict::Undecided,
+            Problem::PrintedError
+            | Problem::Failed
+            | Problem::Skipped
+            | Problem::BrokenFence
+            | Problem::Refused => Verdict::Expectation,
+        }
+    }
+
+    fn is_failed_command(self) -> bool {
+        matches!(self, Problem::Failed | Problem::PrintedError)
+    }
 }
 
 const LABELS: [(Problem, &str); 11] = [
@@ -44,10 +70,23 @@ const LABELS: [(Problem, &str); 11] = [
 pub(super) struct Summary {
     pub commands: u32,
     problems: SortedMap<usize, Problem>,
+    /// The first lines of the commands that end with [`MAY_FAIL`].
+    may_fail: SortedSet<usize>,
 }
 
 impl Summary {
+    /// Reads the text of one of the lines of the command that starts at `command_line`.
+    pub fn read_mark(&mut self, command_line: usize, text: &str) {
+        if text.trim_end().ends_with(MAY_FAIL) {
+            self.may_fail.insert(command_line);
+        }
+    }
+
     pub fn add(&mut self, line: usize, problem: Problem) {
+        if problem.is_failed_command() && self.may_fail.contains(&line) {
+            return;
+        }
+
         let known = self.problems.entry(line).or_insert(problem);
         *known = problem.max(*known);
     }
@@ -56,9 +95,9 @@ impl Summary {
         self.problems.get(&line) == Some(&problem)
     }
 
-    /// True if the shell has run all the code. A sheet may well have commands that fail on purpose.
-    pub fn is_complete(&self) -> bool {
-        self.problems.values().all(|problem| *problem < Problem::Skipped)
+    pub fn verdict(&self) -> Verdict {
+        let has_run = (self.commands > 0).then_some(Verdict::Pass);
+        Verdict::of(self.problems.values().map(|problem| problem.verdict()).chain(has_run))
     }
 
     pub fn render(&self) -> String {
@@ -71,17 +110,11 @@ impl Summary {
             );
         }
 
-        // Instructions and failures do not change the exit code, so they get the last lines.
         if self.problems.values().any(|problem| *problem == Problem::NotFollowed) {
-            text += "warning: this check is incomplete; give each instruction that was not followed a code block\n";
+            text += "help: give each instruction that was not followed a code block\n";
         }
-        let has_failed = |problem: &&Problem| matches!(problem, Problem::Failed | Problem::PrintedError);
-        let failed = self.problems.values().filter(has_failed).count();
-        if failed > 0 {
-            let plural = if failed == 1 { "" } else { "s" };
-            text += &format!(
-                "warning: {failed} command{plural} did not succeed; check that the sheet intends this\n"
-            );
+        if self.problems.values().any(|problem| problem.is_failed_command()) {
+            text += &format!("help: if the sheet intends a failure, end that command with {MAY_FAIL}\n");
         }
         text
     }

@@ -20,7 +20,7 @@ fn check_as(read: fn(&str) -> Sheet, text: &str, expected: &[&str], problems: &s
         rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is missing:\n{printed}")).1;
     }
     let summary = printed.rsplit("\n\n").next().unwrap_or_default().trim_start().lines().skip(1);
-    let listed: Vec<&str> = summary.filter(|line| !line.starts_with("warning: ")).collect();
+    let listed: Vec<&str> = summary.filter(|line| !line.starts_with("help: ")).collect();
     assert_eq!(listed.join("; "), problems, "{printed}");
     sheet
 }
@@ -37,7 +37,7 @@ fn commands_are_shown_and_the_rest_is_skipped() {
     let first = "$ echo a \\\n> b\na b\n  = note: skipped as text or sample output: line 6\n";
     let expected = [first, "output: line 16\n", "$ cat p.json; false\n{}\n"];
     let sheet = check(text, &expected, "1 not supported, not found or invalid: line 20");
-    assert!(!sheet.is_complete());
+    assert!(sheet.verdict().is_failure());
 }
 
 #[test]
@@ -93,7 +93,11 @@ fn an_instruction_to_end_a_command_is_followed_or_listed() {
     check(&format!("{CONSUMER}```sh\necho other terminal\n# stop the consumer\n```\n{RESET}"), &followed, "");
     for text in ["You can end it with Ctrl+C.", "Run this, and end it with Ctrl+C:"] {
         let listed = "1 printed an error: line 7; 1 in the text, not followed: line 5";
-        assert!(check(&format!("{CONSUMER}{text}\n{RESET}"), &["no command is ended"], listed).is_complete());
+        assert!(
+            !check(&format!("{CONSUMER}{text}\n{RESET}"), &["no command is ended"], listed)
+                .verdict()
+                .is_failure()
+        );
     }
 }
 
@@ -141,7 +145,7 @@ fn sample_output_and_database_input_do_not_run() {
 fn skipped_commands_and_broken_fences_are_listed() {
     let text = "```\n$ echo a\ndocker stop broker-1\n```\n```java\nkafka-topics @ --create\n```\n``\ndocker kill broker-1\n";
     let listed = "3 skipped, but may be needed: lines 3, 6, 9; 1 with a broken code fence: line 8";
-    assert!(!check(text, &[], listed).is_complete());
+    assert!(check(text, &[], listed).verdict().is_failure());
 }
 
 #[test]
@@ -175,7 +179,7 @@ fn a_message_is_sent_as_written_or_listed() {
     let text = "```sh\nkafka-console-producer @\nversion: 2\n>I love kafka # winning\n>[INFO server started]\n\
                 >Send me some money\n>Type some messages\n>[press Enter]\n>last^C\n```";
     let sent = ["> version: 2\n", "> I love kafka\n", "> [INFO server started]\n", "> Send me some money\n"];
-    assert!(check(text, &sent, "3 not sent as written: lines 4, 7-8").is_complete());
+    assert!(!check(text, &sent, "3 not sent as written: lines 4, 7-8").verdict().is_failure());
     let text = format!("kafka-console-producer @\n>a\n\nSave this:\n{COMPOSE}");
     check_as(Sheet::plain, &text, &["written to docker-compose.yml"], "1 skipped, but may be needed: line 5");
 }
@@ -221,14 +225,14 @@ fn sentences_and_announced_output_do_not_fail_a_sheet() {
     let text = "kafka-topics --describe shows the partitions.\n\ndocker compose is the tool that we use here.\n\n\
                 - docker stop sends SIGTERM first.\n\nOutput:\n```log\nkafka-topics @ --list\n```\n\
                 docker stop broker-1, which is the leader.\n\nThe result:\n```yaml\ndocker stop broker-1\n```";
-    assert!(check(text, &[], "2 in the text, not followed: lines 11, 15").is_complete());
+    assert!(!check(text, &[], "2 in the text, not followed: lines 11, 15").verdict().is_failure());
 }
 
 #[test]
 fn an_unknown_program_in_a_shell_block_is_listed() {
     let text = "```sh\nGet-Content x.txt\n```\n```sh\nKAFKA-topics --list\n```\n\
                 ```sh\nkafka-console-consumer @\nmytool run\n```";
-    assert!(!check(text, &[], "3 skipped, but may be needed: lines 2, 5, 9").is_complete());
+    assert!(check(text, &[], "3 skipped, but may be needed: lines 2, 5, 9").verdict().is_failure());
     let text = "```sh\necho hello | kafka-console-producer @\nkafka-console-consumer @ --from-beginning\nhello\n```\n\
                 ```sh\n$ kafka-console-consumer @\nworld\n```";
     check(text, &[], "");
@@ -252,4 +256,12 @@ fn the_cluster_settles_after_a_block_that_starts_a_node() {
 fn no_time_passes_after_a_block_that_only_kills_a_node() {
     let kill = "```sh\nkafka-topics @ --create --replica-assignment 1:2:3\ndocker kill broker-3\n```\n";
     check(&format!("{kill}```sh\nstatus\n```\n"), &["1,2,3        1,2,3"], "");
+}
+
+#[test]
+fn a_failed_command_fails_the_sheet_unless_it_is_marked() {
+    let sheet = |mark: &str| format!("```sh\nkafka-topics @ \\\n  --describe{mark}\n```\n");
+
+    assert_eq!(check(&sheet(""), &[], "1 failed: line 2").verdict(), reports::Verdict::Expectation);
+    assert_eq!(check(&sheet("  # may fail"), &[], "").verdict(), reports::Verdict::Pass);
 }
