@@ -48,7 +48,7 @@ def violations(highwater: Highwater, folder: pathlib.Path, file: pathlib.Path, v
 
     done = highwater("run", file, "--variant", variant, "--allow-programs", "--seed", "1", "--json")
     assert done.stdout, done.stderr
-    return json.loads(done.stdout)["violations"]
+    return list(json.loads(done.stdout)["violations"])
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)

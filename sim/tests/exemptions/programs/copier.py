@@ -1,7 +1,6 @@
-"""Copies orders to invoices at least once, except for the message that the variable DROPS names."""
+"""Copies orders to invoices at least once, except for the message at the offset in the variable DROPS."""
 
 import os
-import re
 
 from confluent_kafka import Consumer, Producer
 
@@ -13,8 +12,7 @@ consumer.subscribe(["orders"])
 while True:
     record = consumer.poll(1)
     if record and not record.error():
-        name = re.match(rb"shop-\d+", record.value())[0].decode()
-        if name != os.environ.get("DROPS"):
+        if record.offset() != int(os.environ.get("DROPS", "-1")):
             producer.produce("invoices", record.value())
             producer.flush()
-        consumer.commit(record, asynchronous=False)
+        consumer.commit(message=record, asynchronous=False)
