@@ -14,7 +14,7 @@ inputs:
   max-faults:
     description: >-
       Tries every plan of up to this many faults, such as 2, in place of the scenario's own faults.
-      The scenario files of counter-examples go to `pages`. A loss that Kafka allows fails the step only with `fail-on-loss`.
+      The scenario files of counter-examples go to `pages`.
     default: ""
   seeds:
     description: >-
@@ -27,7 +27,7 @@ inputs:
       A command without seeds has no default: with a budget, it is searched until the time is used.
     default: ""
   fail-on-loss:
-    description: true fails a run that loses an acknowledged message, even if Kafka or the scenario allows the loss
+    description: true fails a run that loses an acknowledged message, even if the scenario allows the loss
     default: "false"
   args:
     description: Additional options for `highwater sweep` or `highwater test`

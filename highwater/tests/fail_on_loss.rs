@@ -1,17 +1,24 @@
 //! `--fail-on-loss` and `finally.fail_on_loss`.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::project::{Project, expects_leader, loses_ten_messages};
 
+/// Returns a scenario that passes although it loses messages.
+fn allows_its_loss() -> Value {
+    let mut scenario = loses_ten_messages();
+    scenario["finally"] = json!({ "violations": { "allow": ["lost-write"] } });
+    scenario
+}
+
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn an_allowed_loss_passes_and_the_verdict_says_how_to_forbid_it() {
-    let project = Project::with(&[("loss.json", loses_ten_messages()), ("fine.json", expects_leader(1))]);
+fn an_allowed_loss_passes_without_the_option() {
+    let project = Project::with(&[("loss.json", allows_its_loss()), ("fine.json", expects_leader(1))]);
     project
         .highwater("run loss.json --seed 1 -q")
-        .assert(0, &["10 lost", "--fail-on-loss", "\"fail_on_loss\": true"]);
-    project.highwater("sweep loss.json --seeds 1..2 -q").assert(0, &["as Kafka allows", "--fail-on-loss"]);
+        .assert(0, &["PASS, with the loss that the scenario allows"]);
+    project.highwater("sweep loss.json --seeds 1..2 -q").assert(0, &["as the scenario declares"]);
 
     for line in ["run fine.json --seed 1 -q --fail-on-loss", "sweep fine.json --seeds 1..1 -q --fail-on-loss"]
     {
@@ -67,7 +74,7 @@ fn a_loss_whose_records_return_does_not_fail_the_run() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn all_outputs_of_a_run_agree_that_it_has_failed() {
-    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    let project = Project::with(&[("loss.json", allows_its_loss())]);
     let run = project
         .highwater("run loss.json --seed 1 --fail-on-loss --json --junit j.xml --sarif s.json --record r");
     run.assert(3, &["the run lost 10 acknowledged messages"]);
@@ -83,7 +90,7 @@ fn all_outputs_of_a_run_agree_that_it_has_failed() {
 
 #[test]
 fn a_sweep_fails_and_its_commands_and_shards_carry_the_option() {
-    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    let project = Project::with(&[("loss.json", allows_its_loss())]);
     let sweep =
         project.highwater("sweep loss.json --seeds 1..2 --fail-on-loss --json --jsonl runs --junit j.xml");
     sweep.assert(3, &["highwater run loss.json --seed 2 --fail-on-loss"]);
@@ -102,7 +109,6 @@ fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() 
     let mut required = loses_ten_messages();
     required["finally"] = json!({ "violations": { "has": ["lost-write"] } });
 
-    // `violations` cannot rule out what a command loses.
     let mut of_command = loses_ten_messages();
     of_command["clients"] = json!({});
     of_command["steps"][1] = json!({
@@ -114,14 +120,13 @@ fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() 
     let project = Project::with(&[("required.json", required), ("command.json", of_command)]);
     project.highwater("run required.json --seed 1 -q").assert(0, &[]);
     project.highwater("run required.json --seed 1 -q --fail-on-loss").assert(3, &["requires this loss"]);
-    project.highwater("run command.json --seed 1 -q").assert(0, &["10 lost"]);
-    project.highwater("run command.json --seed 1 -q --fail-on-loss").assert(3, &["lost 10 acknowledged"]);
+    project.highwater("run command.json --seed 1 -q").assert(3, &["10 lost", "is not listed"]);
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_shrunk_loss_fails_without_the_option() {
-    let project = Project::with(&[("loss.json", loses_ten_messages())]);
+    let project = Project::with(&[("loss.json", allows_its_loss())]);
     project.highwater("shrink loss.json --seed 1").assert(2, &["add --fail-on-loss"]);
     project
         .highwater("shrink loss.json --seed 1 --fail-on-loss --out small.json")
@@ -142,8 +147,9 @@ fn a_variant_keeps_the_rule_unless_it_sets_it() {
     });
 
     let project = Project::with(&[("loss.json", scenario)]);
-    for (variant, code) in [("own", 3), ("pointer", 3), ("off", 0), ("set-off", 0)] {
-        project.highwater(&format!("run loss.json --variant {variant} --seed 1 -q")).assert(code, &[]);
+    for (variant, has_rule) in [("own", true), ("pointer", true), ("off", false), ("set-off", false)] {
+        let run = project.highwater(&format!("run loss.json --variant {variant} --seed 1 -q"));
+        assert_eq!((run.code, run.text().contains("finally.fail_on_loss")), (3, has_rule), "{run:?}");
     }
 }
 
@@ -151,7 +157,7 @@ fn a_variant_keeps_the_rule_unless_it_sets_it() {
 #[ignore = "slow: cargo slow-tests"]
 fn forbidding_another_violation_does_not_allow_a_broken_guarantee() {
     let mut scenario = loses_ten_messages();
-    scenario["finally"] = json!({ "violations": { "lacks": ["duplicate"] } });
+    scenario["finally"] = json!({ "violations": { "allow": ["lost-write"], "lacks": ["duplicate"] } });
     let project = Project::with(&[("loss.json", scenario)]);
 
     project.highwater("run loss.json --seed 1 -q").assert(0, &["10 lost"]);

@@ -32,6 +32,7 @@ mod functions;
 mod generated_docs;
 mod golden;
 mod grade;
+mod harm;
 mod help;
 #[cfg(unix)]
 mod help_examples;

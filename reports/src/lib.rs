@@ -59,6 +59,7 @@ pub use proof::{Proof, Unproved};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
 pub use verdict::Verdict;
+pub use verdict_line::Declared;
 pub use what_if::{ComparedRow, FinalCheck, SideBySide, WhatIfReport};
 
 /// The `actor` of the timeline entries and decisive events that report a violation.

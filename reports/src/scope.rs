@@ -147,6 +147,9 @@ pub struct Counts {
     pub deleted: u64,
     pub missed: u64,
     pub not_mirrored: u64,
+    /// The sends that have failed or timed out, whether or not their message has reached the log.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failed_sends: u64,
     pub idle_clients: u64,
     pub faults: u64,
     pub applied_faults: u64,
@@ -206,6 +209,7 @@ impl Counts {
             (&mut self.deleted, other.deleted),
             (&mut self.missed, other.missed),
             (&mut self.not_mirrored, other.not_mirrored),
+            (&mut self.failed_sends, other.failed_sends),
             (&mut self.idle_clients, other.idle_clients),
             (&mut self.set_aside, other.set_aside),
             (&mut self.kafka_errors, other.kafka_errors),
@@ -231,6 +235,9 @@ impl Counts {
         parts.extend(
             [(self.missed, "missed"), (self.not_mirrored, "not mirrored")].into_iter().filter_map(counted),
         );
+        if self.failed_sends > 0 {
+            parts.push(format!("{} failed", crate::plain::counted(self.failed_sends, "send")));
+        }
         parts.extend(match (idle, self.idle_clients) {
             ([only], _) => Some(only.summary()),
             (_, 1) => counted((1, "client achieved nothing")),
@@ -286,6 +293,7 @@ impl RunReport {
                 .iter()
                 .map(|mirror| mirror.counts.missing - mirror.counts.missed.total())
                 .sum(),
+            failed_sends: self.clients.values().map(|client| client.failed + client.indefinite).sum(),
             idle_clients: self.scope.idle.len() as u64,
             faults: self.scope.faults(),
             applied_faults: self.scope.applied_faults,

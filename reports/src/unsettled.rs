@@ -23,6 +23,8 @@ pub struct Unsettled {
     pub met_final_checks: Vec<crate::FinalCheck>,
     /// Names each expectation that did not hold, and that a what-if has set aside.
     pub set_aside: Vec<String>,
+    /// What would have failed a run that has passed.
+    pub declared: crate::Declared,
 }
 
 impl RunReport {

@@ -2,7 +2,39 @@
 
 use crate::RunReport;
 
+/// The failures that a scenario has declared and that have occurred, in words such as "the loss".
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Declared {
+    /// Those that `has` requires.
+    pub expected: Vec<&'static str>,
+    /// Those that `allow` or a program's `delivery` permits.
+    pub allowed: Vec<&'static str>,
+}
+
+impl Declared {
+    /// Returns the words that follow PASS, such as "with the loss that the scenario expects".
+    pub fn clause(&self) -> Option<String> {
+        let list = |words: &[&str]| match words.split_last()? {
+            (only, []) => Some((*only).to_owned()),
+            (last, others) => Some(format!("{} and {last}", others.join(", "))),
+        };
+        Some(match (list(&self.expected), list(&self.allowed)) {
+            (None, None) => return None,
+            (Some(expected), None) => format!("with {expected} that the scenario expects"),
+            (None, Some(allowed)) => format!("with {allowed} that the scenario allows"),
+            (Some(expected), Some(allowed)) => {
+                format!("with {expected} that the scenario expects, and {allowed} that it allows")
+            }
+        })
+    }
+}
+
 impl RunReport {
+    /// Returns what stands between the label and the rest of the line.
+    pub fn verdict_separator(&self) -> &'static str {
+        if self.unsettled.declared.clause().is_some() { ", " } else { "  " }
+    }
+
     /// Returns the first words of the line. A run that lacks a required violation has the verdict `violation` too.
     pub fn verdict_label(&self) -> &'static str {
         if self.lacks_violation() { "NOT AS EXPECTED" } else { self.verdict.label() }
@@ -20,6 +52,9 @@ impl RunReport {
         let deciding = self.unsettled.violation.and_then(|index| self.violations.get(index));
 
         let figures = self.summary();
+        if let Some(clause) = self.unsettled.declared.clause() {
+            return format!("{clause}: {}", self.after_replay_result(figures));
+        }
         self.after_replay_result(match deciding.filter(|_| !shows_harm) {
             Some(found) if found.invariant().is_some() => format!("an invariant is broken; {figures}"),
             Some(found) => format!("{}; {figures}", found.name),

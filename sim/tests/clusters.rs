@@ -206,14 +206,12 @@ fn links_between_data_centres_have_their_own_settings_which_faults_restore() {
 
 #[test]
 fn a_run_ends_while_a_cluster_is_cut_off_or_dead() {
-    for (fault, is_read) in
-        [(json!({ "cut": { "between": ["dc2", "rest"] } }), true), (json!({ "kill": "dc2" }), false)]
-    {
+    for fault in [json!({ "cut": { "between": ["dc2", "rest"] } }), json!({ "kill": "dc2" })] {
         let report = passes(&two_clusters(json!({
             "clients": { "shop": { "producer": { "cluster": "dc2", "topic": "orders", "count": 5 } } },
             "steps": [{ "expect": { "client": "shop", "acked": 5 }, "within": "5s" }, fault]
         })));
-        assert_eq!((report.violations.is_empty(), report.clients["shop"].lost), (is_read, 0));
+        assert_eq!((report.violations.len(), report.ledger.total().present), (0, 5));
     }
 }
 

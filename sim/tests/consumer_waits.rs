@@ -63,7 +63,7 @@ fn a_group_that_never_commits_misses_what_it_skips() {
             ],
         }));
 
-        assert_eq!(report.verdict, Verdict::Pass, "{reset}");
+        assert_eq!(report.verdict, if missed > 0 { Verdict::Violation } else { Verdict::Pass }, "{reset}");
         let resets = report.outages.iter().filter(|outage| outage.kind == OutageKind::Reset);
         assert_eq!(resets.map(|outage| outage.failed).collect::<Vec<_>>(), [missed]);
     }

@@ -168,7 +168,8 @@ fn a_loss_is_not_covered_by_removed_replicas_in_the_elr() {
     let steps = document["steps"].as_array_mut().unwrap();
     steps.splice(2..2, [json!({ "start": "shop" }), json!({ "wait": "2s" })]);
     steps.extend([json!({ "kill": "broker-1" }), json!({ "wipe": "broker-1", "covered": true })]);
-    document["finally"] = json!({ "restore": true, "within": "20s" });
+    document["finally"] =
+        json!({ "restore": true, "within": "20s", "violations": { "has": ["lost-write"] } });
     let report = runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report;
     let text = reports::terminal::render(&report);
     let is_explained = report.timeline.iter().any(|line| line.text.contains("only removed replicas"));

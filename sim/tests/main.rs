@@ -19,6 +19,7 @@ mod film;
 mod film_details;
 mod film_format;
 mod first_positions;
+mod harm;
 mod incidents;
 mod intercepts;
 mod invariants;

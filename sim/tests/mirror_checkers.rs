@@ -39,7 +39,7 @@ fn run(document: &Value) -> RunReport {
 }
 
 fn passes(document: &Value) -> RunReport {
-    let report = run(document);
+    let report = run(&crate::harm::allowed(document));
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }

@@ -40,7 +40,8 @@ fn run_with(steps: &[Value], change: impl Fn(&mut Value)) {
         "steps": steps,
     });
     ["dc1", "dc2"].into_iter().for_each(|name| change(&mut file["clusters"][name]));
-    let file = scenario::parse(Path::new("mirror.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::parse(Path::new("mirror.json"), crate::harm::allowed(&file).to_string())
+        .unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
     assert!(report.verdict == reports::Verdict::Pass, "{}", reports::terminal::render(&report));

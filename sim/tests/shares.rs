@@ -183,6 +183,7 @@ fn last_reasons(config: Value, steps: Value) -> String {
         "cluster": { "brokers": 3, "config": { "replica.lag.time.max.ms": 2000 } },
         "topics": [{ "name": "orders", "assignment": [[1, 2, 3]], "config": config }],
         "steps": steps,
+        "finally": { "violations": { "allow": ["lost-write"] } },
     }));
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
     let story = Story::of(outcome.film.as_ref().unwrap(), &scenario, &outcome.report);

@@ -234,7 +234,7 @@ fn partition_that_kafka_also_leaves_leaderless_is_exempt_with_a_reason() {
     file["finally"] = json!({ "restore": true });
     let report = run(&file);
     let page = reports::terminal::render(&report);
-    assert_eq!(report.verdict, Verdict::Pass, "{page}");
+    assert_eq!(report.verdict, Verdict::Undecided, "its messages cannot be read\n{page}");
     let message = "orders-0 does not recover by itself: min.insync.replicas was set";
     assert!(report.timeline.iter().any(|line| line.text.starts_with(message)), "{page}");
 }

@@ -66,7 +66,7 @@ pub struct KnownVerdict {
 
 impl KnownVerdict {
     pub fn of(report: &RunReport) -> KnownVerdict {
-        let text = format!("{}  {}", report.verdict_label(), report.verdict_text());
+        let text = [report.verdict_label(), report.verdict_separator(), &report.verdict_text()].concat();
         KnownVerdict {
             text: reports::plain::sanitize_line(&text).into_owned(),
             run_seconds: report.wall_seconds,

@@ -60,6 +60,8 @@ struct Document<'a> {
     clusters: &'a [String],
     summary: String,
     #[serde(skip_serializing_if = "Option::is_none")]
+    declared: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     replay: Option<&'a crate::replay::ReplayReport>,
     ledger: scope::Ledger<'a>,
     faults: scope::Faults<'a>,
@@ -301,6 +303,7 @@ impl<'a> Document<'a> {
             frame_bytes: simulated.then_some(report.frame_bytes),
             clusters: &report.clusters,
             summary: report.summary(),
+            declared: report.unsettled.declared.clause(),
             replay: report.scope.replay.as_deref(),
             ledger: scope::ledger(&report.ledger),
             faults: scope::faults(&report.scope),

@@ -2,10 +2,7 @@
 
 use crate::{RunReport, ViolationReport};
 
-const HOW_TO_FORBID_LOSS: &str =
-    "With --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such a run fails.";
-
-/// Returns one sentence for each kind of damage and each cause, and says how to forbid a loss.
+/// Returns one sentence for each kind of damage and each cause.
 pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     let named = |name: &'static str| report.violations.iter().filter(move |v| v.name == name);
     // A lost transaction is one finding, and no client counts it among its lost messages.
@@ -35,7 +32,9 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     }
     // With a loss or a duplicate, the other findings are nearly always the same event as other checkers see it.
     if sentences.is_empty() {
-        for (reason, findings) in by_reason(report.violations.iter().filter(|v| v.invariant().is_none())) {
+        // Missed messages have a sentence among the gaps.
+        let is_unmentioned = |v: &&ViolationReport| v.invariant().is_none() && v.name != "missed";
+        for (reason, findings) in by_reason(report.violations.iter().filter(is_unmentioned)) {
             let mut names: Vec<&str> = findings.iter().map(|v| v.name.as_str()).collect();
             names.sort_unstable();
             names.dedup();
@@ -44,9 +43,6 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     }
     for broken in named(crate::INVARIANT) {
         sentences.push(format!("The {} is broken, as the scenario's \"finally\" requires.", broken.title()));
-    }
-    if lost_messages > 0 {
-        sentences.push(HOW_TO_FORBID_LOSS.to_owned());
     }
     sentences
 }

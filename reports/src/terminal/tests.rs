@@ -198,7 +198,6 @@ fn the_verdict_says_what_it_covers() {
     let expected = "
 PASS  2,024 acknowledged, 1 lost, 2 not checked, 4 expired, 2,017 present; 3
       missed; mm copied nothing; 1 of 2 faults applied
-  With --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such a run fails.
   2 messages were not checked, because their partition has no leader.
   3 records of t were never processed: retention removed them before group g
     got there.

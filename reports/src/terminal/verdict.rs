@@ -18,7 +18,7 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
     };
     wrapped(
         page,
-        &format!("{style}{word}{style:#}  "),
+        &format!("{style}{word}{style:#}{}", report.verdict_separator()),
         &" ".repeat(word.len() + 2),
         &report.verdict_text(),
         Style::new(),

@@ -115,6 +115,11 @@ exemption_kinds! {
     /// A committed offset may go back. A mirror compares and commits a group's offsets in two requests, and the
     /// group can commit in between.
     MirrorSyncedOffsets = "a mirror committed a translated offset",
+    /// A group misses messages if a member commits their offsets and ends before it has processed them, or if
+    /// `auto.offset.reset` or a reset of its offsets moves the group past them.
+    GroupMovedOn = "the group's offset moved past them",
+    /// Retention does not wait for a group.
+    ExpiredUnread = "retention removed them before the group read them",
     /// The violation `unseen` is always allowed. The message may still be there, and Kafka does not guarantee that
     /// a partition can always be read.
     Unreadable = "the partition could not be read to its end",
@@ -164,6 +169,8 @@ impl ExemptionKind {
             | ExemptionKind::MirrorTaskFailed
             | ExemptionKind::MirrorSyncedOffsets
             | ExemptionKind::CommitAfterRejoin
+            | ExemptionKind::GroupMovedOn
+            | ExemptionKind::ExpiredUnread
             | ExemptionKind::LateCommit => false,
         }
     }

@@ -16,10 +16,11 @@ use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::transactions::Outcome;
 
-/// The partition, quorum, broker, program or invariant that a finding concerns.
+/// The partition, group, quorum, broker, program or invariant that a finding concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Partition(String, i32),
+    Group(String),
     Quorum,
     Node(i32),
     /// A node that is not a broker.
@@ -35,7 +36,8 @@ impl Subject {
     pub fn topic(&self) -> Option<&str> {
         match self {
             Subject::Partition(topic, _) => Some(topic),
-            Subject::Quorum
+            Subject::Group(_)
+            | Subject::Quorum
             | Subject::Node(_)
             | Subject::Controller(_)
             | Subject::Program(_)
@@ -48,6 +50,7 @@ impl std::fmt::Display for Subject {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Subject::Partition(topic, partition) => write!(f, "{topic}-{partition}"),
+            Subject::Group(name) => write!(f, "group {name}"),
             Subject::Quorum => f.write_str("the metadata quorum"),
             Subject::Node(id) => write!(f, "broker-{id}"),
             Subject::Controller(id) => write!(f, "controller-{id}"),
@@ -65,8 +68,6 @@ pub enum Cause {
     Allowed(ExemptionKind),
     /// Messages of one producer were reordered, but none was lost.
     Reordered,
-    /// The lost records are those of a command or a mirror.
-    OfTool,
 }
 
 /// The facts that identify the record, node or client of a finding, besides its offset.

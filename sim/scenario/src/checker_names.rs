@@ -118,6 +118,9 @@ checkers! {
     /// An acknowledged message was not found, because its partition could not be read up to its offset at
     /// the end of the run.
     Unseen = "unseen",
+    /// A group that had begun to read has moved past messages, or retention has removed them, and no member
+    /// has processed them.
+    Missed = "missed",
     /// A consumer skipped records between two polls.
     PollSkip = "poll-skip",
     /// A consumer's position went back between two polls.
@@ -169,6 +172,7 @@ pub(crate) enum Concern {
     Partition,
     /// A partition that a mirror copies.
     Mirror,
+    Group,
     /// A node, or the quorum.
     Nodes,
     Program,
@@ -200,9 +204,35 @@ impl Checker {
             | CommittedMetadataNeverLost => Concern::Nodes,
             MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
             | DifferentState | WrongResult | WrongRoute | Crash | SharedId => Concern::Program,
+            Missed => Concern::Group,
             Invariant => Concern::Invariant,
             _ => Concern::Partition,
         }
+    }
+
+    /// The checkers of harm to a message, each with the words by which a verdict names that harm. Their violations keep a
+    /// run from passing even where Kafka allows them, unless the scenario declares them.
+    pub const HARMS: [(Checker, &str); 10] = [
+        (Checker::LostWrite, "the loss"),
+        (Checker::Duplicate, "the duplicates"),
+        (Checker::NonmonotonicSend, "the reordering"),
+        (Checker::Missed, "the missed messages"),
+        (Checker::AbortedRead, "the aborted reads"),
+        (Checker::TornTransaction, "the torn transactions"),
+        (Checker::MirrorSkip, "the missing copies"),
+        (Checker::MirrorDuplicate, "the repeated copies"),
+        (Checker::MirrorReorder, "the reordered copies"),
+        (Checker::Unseen, "the unchecked messages"),
+    ];
+
+    /// Returns the words for this checker's harm to a message, if it is in [`Checker::HARMS`].
+    pub fn harm(self) -> Option<&'static str> {
+        Checker::HARMS.iter().find(|(checker, _)| *checker == self).map(|(_, words)| *words)
+    }
+
+    /// Returns `finally.violations` for a generated scenario that looks only for broken guarantees.
+    pub fn allow_all_harm() -> serde_json::Value {
+        serde_json::json!({ "allow": Checker::HARMS.map(|(checker, _)| checker.name()) })
     }
 
     /// The checkers of the nodes' health, which run after the last expectation.

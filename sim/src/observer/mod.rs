@@ -454,6 +454,19 @@ impl Observer {
         self.add_finding_entries(now, first_new);
     }
 
+    /// Reports the messages that groups of the selected cluster have missed.
+    pub(crate) fn report_missed<'a>(
+        &mut self,
+        at: SimTime,
+        unread: impl Iterator<Item = (&'a str, &'a str, reports::ledger::UnreadReason, u64)>,
+    ) {
+        let first_new = self.checkers.findings.len();
+        for (group, topic, reason, count) in unread {
+            self.checkers.on_missed(at, group, topic, reason, count);
+        }
+        self.add_finding_entries(at, first_new);
+    }
+
     /// Returns the names of all checkers that have findings.
     pub fn finding_names(&self) -> SortedSet<String> {
         self.findings().iter().map(|(_, f)| f.violation.checker.name().to_owned()).collect()

@@ -58,7 +58,7 @@ impl ScenarioRunner {
             ConsistentRead => has_reads,
             InconsistentOffsets | Duplicate | LostWrite | Unseen | NonmonotonicSend => has_writes,
             PollSkip | NonmonotonicPoll | IntPollSkip | IntNonmonotonicPoll => has_reads,
-            SingleOwnerPerGeneration => !report.groups.is_empty(),
+            SingleOwnerPerGeneration | Missed => !report.groups.is_empty(),
             CommittedOffsetMonotonic => !report.groups.is_empty(),
             AbortedRead | ReadCommitted | TornTransaction => has_transactions,
             ExactlyOnce | PrecommittedRead => has_transactions && has_copier,

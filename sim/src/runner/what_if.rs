@@ -4,7 +4,7 @@
 //! question. Invariants, checkers and the recovery are judged as in any run.
 
 use reports::{FinalCheck, RunReport};
-use scenario::{Duration, ExpectedViolations, Step};
+use scenario::{Duration, Step};
 
 use super::experiment::{Ending, Experiment};
 use super::{RunFailure, ScenarioRunner};
@@ -69,20 +69,17 @@ impl ScenarioRunner {
     /// Names the expectations that were set aside, and did not hold.
     pub(super) fn unmet_and_set_aside(&self, report: &RunReport) -> Vec<String> {
         let mut all = self.set_aside.clone();
-        let (Some(aside), Some(expected)) = (&self.scenario.what_if, &self.scenario.finally.violations)
-        else {
-            return all;
-        };
+        let Some(aside) = &self.scenario.what_if else { return all };
+        let declared = &self.scenario.finally.violations;
 
         if aside.required_violations {
-            let missing = expected.required().iter().filter(|it| !report.has_violation(&it.name));
+            let missing = declared.has.iter().filter(|it| !report.has_violation(&it.name));
             all.extend(missing.map(|it| format!("the required {}", it.name)));
         }
-        if let (true, ExpectedViolations::Exactly(listed)) = (aside.exact_violations, expected) {
+        if aside.exact_violations && declared.is_exhaustive {
             let findings = self.observer.findings();
-            let mut allowed =
-                findings.iter().filter(|(_, it)| it.exemption_kind.is_some() && !it.is_always_tolerated());
-            if allowed.any(|(_, found)| !listed.iter().any(|it| found.matches_name(&it.name))) {
+            let mut harmless = findings.iter().filter(|(_, it)| it.exemption_kind.is_some() && !it.is_harm());
+            if harmless.any(|(_, found)| !declared.has.iter().any(|it| found.matches_name(&it.name))) {
                 all.push("the list in finally.violations".to_owned());
             }
         }

@@ -54,6 +54,7 @@ pub(crate) fn finding(checker: Checker, it: &str) -> String {
         Duplicate => format!("A message is in {it} twice."),
         LostWrite => format!("{it} has lost an acknowledged message."),
         Unseen => format!("An acknowledged message cannot be read from {it}."),
+        Missed => format!("The {it} has missed messages."),
         PollSkip | IntPollSkip => format!("A consumer has skipped records of {it}."),
         NonmonotonicPoll | IntNonmonotonicPoll => format!("A consumer went back in {it}."),
         NonmonotonicSend => format!("{it} has messages in another order than they were sent."),

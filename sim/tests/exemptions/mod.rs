@@ -87,6 +87,8 @@ fn case(kind: ExemptionKind) -> Case {
         MirrorRestarted => Other("mirror-restarted"),
         MirrorTaskFailed => Other("mirror-task-failed"),
         MirrorSyncedOffsets => Other("mirror-synced-offsets"),
+        GroupMovedOn => Other("group-moved-on"),
+        ExpiredUnread => Other("expired-unread"),
         Unreadable => NamedWrite("unreadable"),
     }
 }
@@ -120,8 +122,8 @@ fn check_file(kind: ExemptionKind, folder: &str, name: &str, change: fn(Value) -
     let checker = earned["finally"]["violations"]["has"][0].as_str().unwrap();
     assert_earned(kind, checker, &change(earned.clone()));
 
-    // The violation `unseen` is never a broken guarantee.
-    if kind != ExemptionKind::Unreadable {
+    // Kafka guarantees neither that a partition can be read, nor that a group processes it.
+    if !matches!(checker, "unseen" | "missed") {
         assert_missed(kind, checker, &change(file.document(Some(NEAR_MISS), &[]).unwrap()));
     }
 }

@@ -34,7 +34,7 @@ fn run_seed(document: &Value, seed: u64) -> RunReport {
 }
 
 fn passes(document: &Value) -> RunReport {
-    let report = run(document);
+    let report = run(&crate::harm::allowed(document));
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }
@@ -194,12 +194,18 @@ fn console_loses_three() -> Vec<Value> {
 }
 
 #[test]
-fn the_allowed_loss_of_a_command_is_reported_and_fails_no_scenario() {
-    for violations in [json!([]), json!({ "lacks": ["lost-write"] }), json!(["lost-write"])] {
+fn the_loss_of_a_command_is_judged_like_any_other() {
+    for (violations, verdict) in [
+        (json!([]), Verdict::Violation),
+        (json!({ "lacks": ["lost-write"] }), Verdict::Violation),
+        (json!({}), Verdict::Violation),
+        (json!({ "has": ["lost-write"] }), Verdict::Pass),
+    ] {
         let mut document =
             document(json!({}), &[console_loses_three(), vec![console_producer(4, "")]].concat());
         document["finally"] = json!({ "violations": violations });
-        let report = passes(&document);
+        let report = run(&document);
+        assert_eq!(report.verdict, verdict, "{violations}");
         assert_eq!(
             report.ledger.total(),
             Balance { acknowledged: 9, present: 6, lost: 3, ..Balance::default() }

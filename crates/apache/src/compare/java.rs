@@ -11,9 +11,7 @@
 use reports::{OutageKind, RunReport};
 use scenario::condition::{ClientFigure, FieldCheck, FieldType, Figure, Named, Test};
 use scenario::program::Program;
-use scenario::{
-    Checker, Client, ClientKind, Commit, ExpectedViolations, Scenario, StartPosition, Subject, Verb,
-};
+use scenario::{Checker, Client, ClientKind, Commit, Scenario, StartPosition, Subject, Verb};
 use sim::runner::environment::capabilities::any_verb;
 
 use super::outcomes::Outcomes;
@@ -131,11 +129,7 @@ pub fn with_java_client(scenario: &Scenario, java: &JavaClient) -> Scenario {
         }));
     }
 
-    if let Some(ExpectedViolations::Exactly(required) | ExpectedViolations::HasLacks(required, _)) =
-        &mut changed.finally.violations
-    {
-        required.retain(|violation| !needs_client(&violation.name));
-    }
+    changed.finally.violations.has.retain(|violation| !needs_client(&violation.name));
     changed
 }
 

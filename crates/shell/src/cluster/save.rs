@@ -20,6 +20,17 @@ impl Lab {
         document["title"] = title.into();
         document["from"] = format!("highwater shell --seed {}", self.setup.seed).into();
         document["steps"] = [self.opening_steps(), &end.steps_with_expectations()].concat().into();
+
+        let (digest, harms) =
+            end.run_in_sim(async |runner: &mut ScenarioRunner, stage: &mut Simulation| {
+                // The result is irrelevant: a run of the file ends in the same way.
+                let _ = runner.finish(stage).await;
+                (stage.world().digest().end, runner.harms())
+            })?;
+        if !harms.is_empty() {
+            document["finally"]["violations"] = json!({ "allow": harms });
+        }
+
         let text = search::shrink::write::text(&document);
         let file = scenario::parse(Path::new("session.json"), text.clone()).map_err(|e| e.to_string())?;
         let mut parsed = file.variant(None).map_err(|e| e.to_string())?.steps;
@@ -33,11 +44,6 @@ impl Lab {
                 "this session cannot be written as a scenario: please report what you typed".to_owned()
             );
         }
-        let digest = end.run_in_sim(async |runner: &mut ScenarioRunner, stage: &mut Simulation| {
-            // The result is irrelevant: a run of the file ends in the same way.
-            let _ = runner.finish(stage).await;
-            stage.world().digest().end
-        })?;
         Ok((text, digest))
     }
 

@@ -76,7 +76,8 @@ impl Replay {
                 player.play(stage, step, 0).await?;
             }
 
-            let ended = player.runner.finish(stage).await;
+            // Only what the student has done counts, and a restored cluster could meet or spoil a goal.
+            let ended = player.runner.finish_without_restoring(stage).await;
             player.check_goals(stage, Occasion::AfterRun);
             ended
         })?;

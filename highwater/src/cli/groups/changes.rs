@@ -37,7 +37,7 @@ pub struct Edits {
 pub struct Changes {
     #[command(flatten)]
     pub edits: Edits,
-    /// Fail a run that loses an acknowledged message, even if Kafka or the scenario allows the loss (exits with 3)
+    /// Fail a run that loses an acknowledged message, even if the scenario allows or expects the loss (exits with 3)
     #[arg(long)]
     pub fail_on_loss: bool,
     #[command(flatten)]

@@ -2,9 +2,9 @@
 
 use super::Checkers;
 use crate::history::{Anomaly, Message, PartitionIndex};
-use crate::ledger::{Loss, WriterKind};
+use crate::ledger::Loss;
 use crate::transactions::TransactionAnomaly;
-use crate::{Cause, Checker, Detail, ExemptionKind, Observation, Violation};
+use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
 
 /// Describes a transaction that will never end.
 pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: i64) -> Violation {
@@ -71,8 +71,7 @@ impl Checkers {
         };
         let observation =
             Observation { checker: Checker::LostWrite, offset, detail: loss.detail.clone(), text };
-        let cause = if writer.kind == WriterKind::Tool { Cause::OfTool } else { Cause::Unknown };
-        Violation { cause, ..observation.on_partition(topic, partition) }
+        observation.on_partition(topic, partition)
     }
 
     /// Returns the names of the lost messages that have one, in the order in which each producer sent them.

@@ -17,6 +17,8 @@ mod retries;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use reports::ledger::UnreadReason;
+use reports::plain::counted;
 use scenario::{ClientKind, Scenario};
 use wire::TopicPartition;
 use wire::sorted::{SortedMap, SortedSet};
@@ -41,7 +43,7 @@ use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
 use crate::transactions::{OpenTransactions, Transactions};
-use crate::{Cause, Checker, Detail, ExemptionKind, Observation, Subject, Violation};
+use crate::{Checker, Detail, ExemptionKind, Observation, Subject, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 use ledger::EarlierFindings;
@@ -75,8 +77,7 @@ impl Finding {
         (self.named.len() as u64 == self.count).then_some(self.named.as_slice())
     }
 
-    /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
-    /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
+    /// Returns true if `name` in a scenario file refers to this finding.
     pub fn matches_name(&self, name: &str) -> bool {
         // An invariant that is called like a checker must not stand in for that checker.
         if let Subject::Invariant(own) = &self.violation.subject
@@ -84,10 +85,7 @@ impl Finding {
         {
             return own == name;
         }
-
-        let read_uncommitted = (self.violation.checker, self.exemption_kind)
-            == (Checker::AbortedRead, Some(ExemptionKind::ReadsUncommitted));
-        name == self.violation.checker.name() || read_uncommitted && name == Checker::PrecommittedRead.name()
+        name == self.violation.checker.name()
     }
 
     /// Returns true if a violation is one more occurrence of this finding. Those with different causes are not.
@@ -98,10 +96,17 @@ impl Finding {
                 == (violation.checker, violation.cause, exemption_kind, &violation.subject)
     }
 
-    /// Returns true for an allowed loss of a command or a mirror. A scenario can require it, but neither has to list it
-    /// nor can rule it out: files of release 0.2.0 describe only what their clients lose.
-    pub fn is_always_tolerated(&self) -> bool {
-        self.violation.cause == Cause::OfTool && self.exemption_kind.is_some()
+    /// Returns true if a message has come to harm, whether or not Kafka allows that.
+    pub fn is_harm(&self) -> bool {
+        match self.violation.checker {
+            // Offsets also go back when a log has lost its end. The harm is then that loss.
+            Checker::NonmonotonicSend => {
+                self.exemption_kind.is_none_or(|kind| kind == ExemptionKind::NotIdempotent)
+            }
+            // Nobody knows whether these messages are there, which leaves a run undecided.
+            Checker::Unseen => false,
+            checker => checker.harm().is_some(),
+        }
     }
 
     /// Returns the finding's line in the timeline.
@@ -338,6 +343,24 @@ impl Checkers {
             _ => None,
         };
         self.add_occurrences(at, violation, exemption, 1, message.into_iter());
+    }
+
+    /// Reports the messages of a topic that a group will never process, if it had begun to read before them.
+    pub fn on_missed(&mut self, at: SimTime, group: &str, topic: &str, reason: UnreadReason, count: u64) {
+        let messages = counted(count, "message");
+        let (kind, text) = match reason {
+            UnreadReason::Skipped => (
+                ExemptionKind::GroupMovedOn,
+                format!("Group {group} has moved past {messages} of {topic} that no member has processed."),
+            ),
+            UnreadReason::Expired => (
+                ExemptionKind::ExpiredUnread,
+                format!("Retention has removed {messages} of {topic} that group {group} had not processed."),
+            ),
+            UnreadReason::BeforeStart | UnreadReason::Deleted => return,
+        };
+        let violation = Observation::new(Checker::Missed, text.clone()).on(Subject::Group(group.to_owned()));
+        self.add_occurrences(at, violation, Some(kind.because(text)), count, std::iter::empty());
     }
 
     fn add_occurrences(

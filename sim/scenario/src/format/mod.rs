@@ -46,6 +46,7 @@ mod value_sets;
 pub(crate) mod value_templates;
 pub(crate) mod values;
 pub(crate) mod verbs;
+pub(crate) mod violations;
 pub(crate) mod what_if;
 
 use serde_json::{Map, Value, json};

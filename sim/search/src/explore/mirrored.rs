@@ -36,7 +36,7 @@ pub fn generate(seed: u64) -> Option<Value> {
         "links": [{ "between": CLUSTERS, "latency": format!("{latency}ms..{}ms", 2 * latency) }],
         "clients": generator.clients(),
         "steps": generator.steps(),
-        "finally": { "restore": true, "within": "10m" },
+        "finally": { "restore": true, "within": "10m", "violations": scenario::Checker::allow_all_harm() },
         "limit": "2h",
     }))
 }

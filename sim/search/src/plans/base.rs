@@ -2,7 +2,7 @@
 
 use checkers::Checker;
 use scenario::condition::{FieldCheck, FieldType, Figure, Input};
-use scenario::{Condition, Duration, ExpectedViolations, Scenario, Step, Verb};
+use scenario::{Condition, Duration, Scenario, Step, Verb};
 use serde_json::{Value, json};
 use sim::runner::environment::capabilities::any_verb;
 use sim::runner::{self, Checkpoint, PlannedStep, RunOptions};
@@ -135,25 +135,22 @@ impl Base {
 
     /// No violation can be required of all plans.
     fn remove_required_violations(&mut self) {
+        let declared = &self.scenario.finally.violations;
+        if declared.has.is_empty() {
+            return;
+        }
+
         let finally = &mut self.document["finally"];
-        match &self.scenario.finally.violations {
-            Some(ExpectedViolations::HasLacks(required, _) | ExpectedViolations::Exactly(required))
-                if required.is_empty() =>
-            {
-                return;
-            }
-            Some(ExpectedViolations::HasLacks(_, forbidden)) if !forbidden.is_empty() => {
-                remove(&mut finally["violations"], "has");
-            }
+        if declared.is_exhaustive {
             // A list also rules out what it does not name.
-            Some(ExpectedViolations::Exactly(listed)) => {
-                let names = Checker::ALL.iter().map(|checker| checker.name());
-                let unlisted: Vec<&str> =
-                    names.filter(|name| listed.iter().all(|it| it.name != *name)).collect();
-                finally["violations"] = json!({ "lacks": unlisted });
-            }
-            Some(_) => remove(finally, "violations"),
-            None => return,
+            let names = Checker::ALL.iter().map(|checker| checker.name());
+            let unlisted: Vec<&str> =
+                names.filter(|name| declared.has.iter().all(|it| it.name != *name)).collect();
+            finally["violations"] = json!({ "lacks": unlisted });
+        } else if declared.allow.is_empty() && declared.lacks.is_empty() {
+            remove(finally, "violations");
+        } else {
+            remove(&mut finally["violations"], "has");
         }
         self.changes.push("The violations that \"finally\" requires are not required of a plan.".to_owned());
     }
@@ -222,17 +219,15 @@ impl Base {
         document["about"] = format!("A plan of faults: {}.", plan.description).into();
         list(&mut document["steps"]).splice(self.gap..self.gap, plan.steps.iter().cloned());
 
-        let finally = &mut document["finally"];
-        if questions.contains(&Question::Loss) {
-            finally["fail_on_loss"] = true.into();
-        }
-
-        // A list, which is empty here, rules out every violation already.
-        if questions.contains(&Question::Duplicates) && !finally["violations"].is_array() {
-            let duplicate = Value::from(Checker::Duplicate.name());
-            let forbidden = list(&mut finally["violations"]["lacks"]);
-            if !forbidden.contains(&duplicate) {
-                forbidden.push(duplicate);
+        // A question is broken even by harm that the scenario allows.
+        if let Some(allowed) = document.pointer_mut("/finally/violations/allow") {
+            for (question, checker) in
+                [(Question::Loss, Checker::LostWrite), (Question::Duplicates, Checker::Duplicate)]
+            {
+                let name = checker.name();
+                let is_named =
+                    |entry: &Value| entry == name || entry["name"] == name || entry.get(name).is_some();
+                list(allowed).retain(|entry| !(questions.contains(&question) && is_named(entry)));
             }
         }
         write::text(&document)

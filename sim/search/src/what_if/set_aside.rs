@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reports::{FinalCheck, RunReport, Verdict};
-use scenario::{Duration, ExpectedViolations, Scenario, SetAside, Verb};
+use scenario::{Duration, Scenario, SetAside, Verb};
 use sim::runner::PlannedStep;
 
 /// How much longer than in the original run an expectation may wait. Any change shifts retries and heartbeats.
@@ -62,7 +62,7 @@ fn met_by(scenario: &Scenario, run: &RunReport) -> SetAside {
     }
 
     let has_passed = run.verdict == Verdict::Pass;
-    let mut required = scenario.finally.violations.iter().flat_map(ExpectedViolations::required);
+    let mut required = scenario.finally.violations.has.iter();
     let has_required = !run.lacks_violation() && required.all(|it| run.has_violation(&it.name));
     SetAside {
         steps: Some(steps),

@@ -6,8 +6,8 @@ use scenario::condition::{Insight, Test};
 use scenario::diagnostic::Diagnostic;
 use scenario::events::ReportingNodes;
 use scenario::{
-    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Condition, ExpectedViolation,
-    ExpectedViolations, LAB, LinkSettings, RollUntil, Scenario, Step, Target, Verb,
+    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Condition, DeclaredViolation,
+    DeclaredViolations, LAB, LinkSettings, RollUntil, Scenario, Step, Target, Verb,
 };
 use world::intercept::{Action, Victim};
 
@@ -206,7 +206,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     if scenario.finally.leave_down {
         check.require(Capability::BrokersLeftDown, Origin::Finally, "leave_down")?;
     }
-    scenario.finally.violations.iter().try_for_each(|expected| check.expected_violations(expected))?;
+    check.declared_violations(&scenario.finally.violations)?;
     scenario.finally.expect.iter().try_for_each(|condition| check.condition(condition, Origin::Finally))
 }
 
@@ -252,12 +252,9 @@ impl Check<'_> {
         if is_skipped { self.require(Capability::InnerCheckers, origin, name) } else { Ok(()) }
     }
 
-    fn expected_violations(&self, expected: &ExpectedViolations) -> Result<(), UnsupportedFeature> {
-        let (required, forbidden) = match expected {
-            ExpectedViolations::Exactly(required) => (required, &[][..]),
-            ExpectedViolations::HasLacks(required, forbidden) => (required, &forbidden[..]),
-        };
-        let check = |violation: &ExpectedViolation| self.checker(&violation.name, Origin::Finally);
+    fn declared_violations(&self, declared: &DeclaredViolations) -> Result<(), UnsupportedFeature> {
+        let DeclaredViolations { has: required, lacks: forbidden, .. } = declared;
+        let check = |violation: &DeclaredViolation| self.checker(&violation.name, Origin::Finally);
         forbidden.iter().try_for_each(check)?;
         // Those that run can show what the scenario is about.
         if required.iter().any(|violation| check(violation).is_ok()) {

@@ -1,25 +1,113 @@
 //! Compares the findings of a run with what its scenario declares in `finally`.
+//!
+//! Two things fail a run by default: a broken guarantee, and harm to a message. `has` can declare either, and `allow` only
+//! the second.
 
 use std::collections::BTreeSet;
 
 use checkers::suite::Finding;
-use checkers::{Checker, Detail};
+use checkers::{Checker, Detail, Subject};
+use reports::ledger::Account;
 use reports::plain::counted;
-use reports::{ViolationReport, condense};
-use scenario::{ClusterId, ExpectedViolation, ExpectedViolations};
+use reports::{Declared, ViolationReport, condense};
+use scenario::{ClusterId, DeclaredViolation};
 
 use super::report::describe_subject;
-use super::same_event::is_same_event;
+use super::same_event::{is_harm_of, is_same_event};
 use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
 
+/// A finding with its cluster.
+type Found<'a> = (ClusterId, &'a Finding);
+
 impl ScenarioRunner {
-    /// Describes the first thing in which the checkers' results differ from what `finally` allows.
+    /// Describes the first thing in which the checkers' results differ from what `finally` declares.
     pub fn violation_mismatch(&self) -> Option<(Mismatch, String)> {
-        self.mismatch_of_findings().or_else(|| self.forbidden_loss())
+        let findings = self.observer.findings();
+        self.forbidden_finding(&findings)
+            .or_else(|| self.broken_guarantee(&findings))
+            .or_else(|| self.forbidden_loss(&findings))
+            .or_else(|| self.undeclared_harm(&findings))
+            .or_else(|| self.missing_finding(&findings))
+    }
+
+    /// Describes the acknowledged messages of which nobody knows whether they are there, unless that is declared.
+    pub(super) fn unchecked_messages(&self) -> Option<String> {
+        let finally = &self.scenario.finally;
+        let declared = || finally.violations.has.iter().chain(&finally.violations.allow);
+        let is_declared = |account: &Account| {
+            !finally.fail_on_loss && declared().any(|entry| covers(entry, Checker::Unseen, &account.topic))
+        };
+
+        let accounts = self.observer.ledger_report(&self.scenario).accounts;
+        let account = accounts.iter().find(|it| !it.balance.unchecked.is_empty() && !is_declared(it))?;
+        let advice = match finally.fail_on_loss {
+            true => "--fail-on-loss (finally.fail_on_loss) requires that".to_owned(),
+            false => format!("to pass without that, {}", self.how_to_allow(Checker::Unseen)),
+        };
+        Some(format!("not every message in {} could be checked; {advice}", account.topic))
+    }
+
+    /// Returns the checkers that `allow` must name for the harm of this run.
+    pub fn harms(&self) -> Vec<&'static str> {
+        let findings = self.observer.findings();
+        let is_found = |checker: Checker| match checker {
+            Checker::Unseen => !self.observer.ledger_report(&self.scenario).total().unchecked.is_empty(),
+            _ => findings.iter().any(|(_, it)| it.violation.checker == checker && it.is_harm()),
+        };
+        Checker::HARMS.iter().filter(|(checker, _)| is_found(*checker)).map(|(it, _)| it.name()).collect()
+    }
+
+    /// Returns what would fail a run that has passed, had its scenario not declared it.
+    pub(super) fn declared_failures(&self) -> Declared {
+        let declared = &self.scenario.finally.violations;
+        let findings = self.observer.findings();
+        let mut names = Declared::default();
+
+        for name in self.harms() {
+            let checker = Checker::named(name).expect("a kind of harm is a checker");
+            let mut own = findings.iter().filter(|(_, it)| it.violation.checker == checker);
+            let is_expected = declared.has.iter().any(|entry| entry.name == name)
+                || own.any(|found| self.is_expected(found, &findings));
+            let list = if is_expected { &mut names.expected } else { &mut names.allowed };
+            list.extend(checker.harm());
+        }
+
+        let guarantees = || findings.iter().filter(|(_, it)| it.exemption_kind.is_none());
+        if guarantees().any(|(_, it)| it.violation.checker != Checker::Invariant) && names.expected.is_empty()
+        {
+            names.expected.push("the broken guarantee");
+        }
+        if guarantees().any(|(_, it)| it.violation.checker == Checker::Invariant) {
+            names.expected.push("the broken invariant");
+        }
+        names
+    }
+
+    /// Describes a finding that `lacks` names, or that a plain list does not name.
+    fn forbidden_finding(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+        let declared = &self.scenario.finally.violations;
+        if declared.is_exhaustive && !self.may_add_violation() {
+            let index = self.most_direct(findings, |found| !self.is_listed(&declared.has, found))?;
+            return Some(self.unexpected(findings, index, "is not listed in finally.violations"));
+        }
+
+        let index = self.most_direct(findings, |found| self.is_listed(&declared.lacks, found))?;
+        Some(self.unexpected(findings, index, "is ruled out by finally.violations"))
+    }
+
+    fn broken_guarantee(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+        let is_broken =
+            |found: &Found<'_>| found.1.exemption_kind.is_none() && !self.is_expected(found, findings);
+        let index = self.most_direct(findings, is_broken)?;
+        let broken = match &findings[index].1.violation.detail {
+            Detail::Program { summary, .. } => (Mismatch::Unexpected(index), summary.clone()),
+            _ => self.unexpected(findings, index, "violates a guarantee of this configuration"),
+        };
+        Some(self.advise_on_has(broken, &self.scenario.finally.violations.has))
     }
 
     /// Describes the messages that the ledger counts as lost, if `finally.fail_on_loss` is set.
-    fn forbidden_loss(&self) -> Option<(Mismatch, String)> {
+    fn forbidden_loss(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
         let finally = &self.scenario.finally;
         if !finally.fail_on_loss {
             return None;
@@ -29,88 +117,106 @@ impl ScenarioRunner {
             return None;
         }
 
-        let checker = Checker::LostWrite.name();
+        let checker = Checker::LostWrite;
         let messages = counted(lost, "acknowledged message");
         let mut reason =
             format!("the run lost {messages}, and --fail-on-loss (finally.fail_on_loss) allows none");
-        let mut required = finally.violations.iter().flat_map(ExpectedViolations::required);
-        if required.any(|violation| violation.name == checker) {
+        if finally.violations.has.iter().any(|violation| violation.name == checker.name()) {
             reason +=
                 ". The scenario requires this loss in finally.violations, so it cannot pass with that option";
         }
 
         // A story opens at the finding with which the reason begins.
-        let findings = self.violation_reports();
-        Some(match findings.iter().position(|finding| finding.name == checker) {
+        Some(match findings.iter().position(|(_, finding)| finding.violation.checker == checker) {
             Some(index) => {
-                (Mismatch::Unexpected(index), format!("{checker} on {}: {reason}", findings[index].subject))
+                (Mismatch::Unexpected(index), format!("{}: {reason}", self.title(&findings[index])))
             }
             None => (Mismatch::Loss, reason),
         })
     }
 
-    /// Describes the first difference between the findings and `finally.violations`. A broken guarantee is a
-    /// difference too, unless that key names it or another finding of the same event.
-    fn mismatch_of_findings(&self) -> Option<(Mismatch, String)> {
-        type Found<'a> = (ClusterId, &'a Finding);
-        let findings = self.observer.findings();
-        let matches = |wanted: &ExpectedViolation, (cluster, finding): &Found<'_>| {
-            let topic = finding
-                .violation
-                .subject
-                .topic()
-                .map(|topic| self.scenario.cluster_by_id(*cluster).qualify(topic));
-            finding.matches_name(&wanted.name) && (wanted.topic.is_none() || wanted.topic == topic)
+    /// Describes harm to a message that Kafka allows, and that the scenario does not.
+    fn undeclared_harm(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+        let is_undeclared = |found: &Found<'_>| {
+            found.1.is_harm()
+                && !self.is_expected(found, findings)
+                && !self.is_listed(&self.scenario.finally.violations.allow, found)
+                && !self.is_left_to_delivery(found)
         };
-        let is_listed =
-            |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
-        let missing = |required: &[ExpectedViolation]| {
-            if self.may_prevent_violation() {
-                return None;
-            }
+        let index = self.most_direct(findings, is_undeclared)?;
 
-            let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
-            let missing = required
-                .iter()
-                .find(|wanted| has_run(&wanted.name) && !findings.iter().any(|f| matches(wanted, f)))?;
-            Some((
-                Mismatch::Missing(missing.name.clone()),
-                format!("{} was expected and not found", missing.name),
-            ))
-        };
-        let describe = |index: Option<usize>, problem: &str| {
-            let (cluster, Finding { violation, .. }) = &findings[index?];
-            let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
-            Some((Mismatch::Unexpected(index?), format!("{} on {subject} {problem}", violation.checker)))
-        };
-        let restricted = (0..findings.len()).filter(|index| !findings[*index].1.is_always_tolerated());
-        let broken_guarantee = |required: &[ExpectedViolation]| {
-            let is_expected = |found: &Found<'_>| {
-                let mut listed = findings.iter().filter(|it| it.0 == found.0 && is_listed(required, it));
-                is_listed(required, found) || listed.any(|(_, expected)| is_same_event(expected, found.1))
-            };
-            let broken = (0..findings.len()).filter(|index| findings[*index].1.exemption_kind.is_none());
-            let index = self.most_direct(broken.filter(|index| !is_expected(&findings[*index])).collect())?;
-            match &findings[index].1.violation.detail {
-                Detail::Program { summary, .. } => Some((Mismatch::Unexpected(index), summary.clone())),
-                _ => describe(Some(index), "violates a guarantee of this configuration"),
-            }
-        };
+        let finding = findings[index].1;
+        let cause = finding.exemption_kind.expect("a broken guarantee was looked for first");
+        let advice = self.how_to_allow(finding.violation.checker);
+        let problem =
+            format!("is allowed by Kafka ({cause}), but not by the scenario. To accept it, {advice}");
+        Some(self.unexpected(findings, index, &problem))
+    }
 
-        match &self.scenario.finally.violations {
-            None => broken_guarantee(&[]),
-            Some(ExpectedViolations::Exactly(listed)) if self.may_add_violation() => broken_guarantee(listed),
-            Some(ExpectedViolations::Exactly(allowed)) => {
-                let extra = restricted.filter(|index| !is_listed(allowed, &findings[*index]));
-                describe(self.most_direct(extra.collect()), "is not listed in finally.violations")
-                    .or_else(|| missing(allowed))
-            }
-            Some(ExpectedViolations::HasLacks(required, forbidden)) => {
-                let forbidden = restricted.filter(|index| is_listed(forbidden, &findings[*index]));
-                describe(self.most_direct(forbidden.collect()), "is ruled out by finally.violations")
-                    .or_else(|| broken_guarantee(required).map(|broken| self.advise_on_has(broken, required)))
-                    .or_else(|| missing(required))
-            }
+    fn missing_finding(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+        if self.may_prevent_violation() {
+            return None;
+        }
+
+        let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
+        let mut required = self.scenario.finally.violations.has.iter();
+        let missing = required
+            .find(|entry| has_run(&entry.name) && !findings.iter().any(|found| self.matches(entry, found)))?;
+        Some((
+            Mismatch::Missing(missing.name.clone()),
+            format!("{} was expected and not found", missing.name),
+        ))
+    }
+
+    /// Returns true if `has` names a finding, or another finding of the same event.
+    fn is_expected(&self, found: &Found<'_>, findings: &[Found<'_>]) -> bool {
+        let required = &self.scenario.finally.violations.has;
+        let accompanies = if found.1.exemption_kind.is_some() { is_harm_of } else { is_same_event };
+        let mut listed = findings.iter().filter(|it| it.0 == found.0 && self.is_listed(required, it));
+        self.is_listed(required, found) || listed.any(|(_, expected)| accompanies(expected, found.1))
+    }
+
+    /// Returns true for repeated or reordered results of a program, whose `delivery` says whether they may occur.
+    fn is_left_to_delivery(&self, found: &Found<'_>) -> bool {
+        let is_judged = matches!(found.1.violation.checker, Checker::Duplicate | Checker::NonmonotonicSend);
+        let Some(topic) = found.1.violation.subject.topic().filter(|_| is_judged) else { return false };
+        let mut deliveries = self.scenario.programs().filter_map(|(_, program)| program.delivery.as_ref());
+        found.0 == self.observer.cluster_of_programs()
+            && deliveries
+                .any(|it| it.result_topics().any(|own| own == topic) || it.is_dead_letter_topic(topic))
+    }
+
+    fn is_listed(&self, list: &[DeclaredViolation], found: &Found<'_>) -> bool {
+        list.iter().any(|entry| self.matches(entry, found))
+    }
+
+    fn matches(&self, entry: &DeclaredViolation, (cluster, finding): &Found<'_>) -> bool {
+        let scope = match &finding.violation.subject {
+            Subject::Group(group) => Some(group.as_str()),
+            subject => subject.topic(),
+        };
+        let scope = scope.map(|name| self.scenario.cluster_by_id(*cluster).qualify(name));
+        finding.matches_name(&entry.name) && (entry.scope.is_none() || entry.scope == scope)
+    }
+
+    fn title(&self, (cluster, Finding { violation, .. }): &Found<'_>) -> String {
+        let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
+        format!("{} on {subject}", violation.checker)
+    }
+
+    fn unexpected(&self, findings: &[Found<'_>], index: usize, problem: &str) -> (Mismatch, String) {
+        (Mismatch::Unexpected(index), format!("{} {problem}", self.title(&findings[index])))
+    }
+
+    /// Says what to add to the scenario, as a clause.
+    fn how_to_allow(&self, checker: Checker) -> String {
+        let declared = &self.scenario.finally.violations;
+        if declared.is_exhaustive {
+            format!("write finally.violations as {{ \"has\": […], \"allow\": [\"{checker}\"] }}")
+        } else if declared.allow.is_empty() && declared.has.is_empty() && declared.lacks.is_empty() {
+            format!("add \"violations\": {{ \"allow\": [\"{checker}\"] }} to \"finally\"")
+        } else {
+            format!("add \"{checker}\" to \"allow\" in finally.violations")
         }
     }
 
@@ -118,7 +224,7 @@ impl ScenarioRunner {
     fn advise_on_has(
         &self,
         (mismatch, reason): (Mismatch, String),
-        has: &[ExpectedViolation],
+        has: &[DeclaredViolation],
     ) -> (Mismatch, String) {
         let (Mismatch::Unexpected(index), [_, ..]) = (&mismatch, has) else { return (mismatch, reason) };
 
@@ -129,9 +235,10 @@ impl ScenarioRunner {
 
     /// Fails if `lacks` forbids a violation on a topic that has never existed, and so has checked nothing.
     pub(super) fn check_topics_of_violations(&self) -> Result<(), RunFailure> {
-        let Some(ExpectedViolations::HasLacks(_, forbidden)) = &self.scenario.finally.violations else {
+        let forbidden = &self.scenario.finally.violations.lacks;
+        if forbidden.is_empty() {
             return Ok(());
-        };
+        }
 
         let mut known = BTreeSet::new();
         self.inspect_each_cluster(|runner| {
@@ -145,7 +252,8 @@ impl ScenarioRunner {
             self.scenario.any_command(&|words| words.iter().any(|word| word == local))
         };
 
-        let mut topics = forbidden.iter().filter_map(|violation| violation.topic.as_ref());
+        let on_topics = forbidden.iter().filter(|violation| violation.name != Checker::Missed.name());
+        let mut topics = on_topics.filter_map(|violation| violation.scope.as_ref());
         let Some(topic) = topics.find(|topic| !known.contains(*topic) && !is_in_command(topic)) else {
             return Ok(());
         };
@@ -155,12 +263,21 @@ impl ScenarioRunner {
         )))
     }
 
-    /// Returns the one among these findings that names the event of the first most directly. The effects of a loss are
-    /// often detected before the loss itself.
-    fn most_direct(&self, indices: Vec<usize>) -> Option<usize> {
+    /// Returns the index of the selected finding that names the event of the first most directly. The effects of a loss
+    /// are often detected before the loss itself.
+    fn most_direct(&self, findings: &[Found<'_>], selects: impl Fn(&Found<'_>) -> bool) -> Option<usize> {
+        let indices: Vec<usize> = (0..findings.len()).filter(|index| selects(&findings[*index])).collect();
+        if indices.is_empty() {
+            return None;
+        }
+
         let all = self.violation_reports();
         let candidates: Vec<ViolationReport> = indices.iter().map(|index| all[*index].clone()).collect();
-        let primary = candidates.first()?.primary(&candidates);
+        let primary = candidates[0].primary(&candidates);
         indices.into_iter().find(|index| all[*index] == *primary)
     }
+}
+
+fn covers(entry: &DeclaredViolation, checker: Checker, topic: &str) -> bool {
+    entry.name == checker.name() && entry.scope.as_ref().is_none_or(|scope| scope == topic)
 }

@@ -29,6 +29,9 @@ impl ScenarioRunner {
         let settlement = self.settlement(probe);
         self.observer.checkers.settle(&settlement, writes.as_ref());
         self.observer.publish_losses(probe.now());
+        if judges_programs {
+            self.report_missed_messages(probe);
+        }
         let verdict = writes.and_then(|_| self.observer.judge_programs(&self.scenario));
         let unchecked = self.observer.report_programs(verdict, probe.now());
         self.stalled_clients.extend(unchecked);

@@ -9,13 +9,15 @@ mod programs;
 mod progress;
 pub(crate) mod report;
 mod requests;
+mod restore_to_read;
 mod results;
 mod routes;
 mod same_event;
 pub mod unread;
 
 use reports::FinalCheck;
-use scenario::{ClientKind, ClusterId};
+use scenario::condition::Input;
+use scenario::{Checker, ClientKind, ClusterId, Condition};
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState};
 
@@ -27,12 +29,35 @@ use super::{RunFailure, ScenarioRunner};
 impl ScenarioRunner {
     /// Ends the run after its last step.
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        // A scenario that requires `unseen` is about messages that nobody can read.
+        let required = &self.scenario.finally.violations.has;
+        let may_restore = required.iter().all(|violation| violation.name != Checker::Unseen.name());
+        self.close(env, may_restore).await
+    }
+
+    /// Like [`ScenarioRunner::finish`], but leaves the messages of an offline partition unchecked.
+    pub async fn finish_without_restoring<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        self.close(env, false).await
+    }
+
+    async fn close<E: Environment>(&mut self, env: &mut E, may_restore: bool) -> Result<(), RunFailure> {
         self.end_invariants_on_states(env)?;
         self.observer.outages.finish_steps(env.now());
         self.end_intercepts(env)?;
         env.deliver_events(self);
         self.observer.timeline.begin_closing();
-        let drained = self.drain(env).await;
+        let mut before_restoring = None;
+        let drained = async {
+            self.drain(env).await?;
+            if may_restore && self.has_unreadable_messages(env.probe()) {
+                // The user's conditions are about the cluster as the steps have left it.
+                self.end_invariants_except_on_logs(env.probe());
+                before_restoring = Some(self.check_final_expectations(env, |it| !reads_logs(it)));
+                self.restore_to_read(env).await?;
+            }
+            self.read_all_topics(env).await
+        }
+        .await;
         self.select(ClusterId::FIRST);
         if matches!(drained, Ok(()) | Err(RunFailure::Liveness(_))) {
             self.for_each_cluster(|runner| {
@@ -62,7 +87,8 @@ impl ScenarioRunner {
         }
         self.check_topics_of_violations()?;
         self.warn_of_unused_parts();
-        self.check_final_expectations(env)?;
+        let was_restored = before_restoring.transpose()?.is_some();
+        self.check_final_expectations(env, |it| !was_restored || reads_logs(it))?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
         // This can take time, which must not help an expectation.
         env.simulator().map_or(Ok(()), |sim| self.check_background_work(sim))
@@ -101,7 +127,7 @@ impl ScenarioRunner {
         topics
     }
 
-    /// Stops all clients and reads all written topics.
+    /// Lets the clients catch up, and stops them.
     async fn drain<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let restores = self.must_recover();
         let is_consumer = |kind: &ClientKind| matches!(kind, ClientKind::Consumer { .. });
@@ -139,6 +165,12 @@ impl ScenarioRunner {
         }
         self.stop_clients(env, is_consumer).await?;
         self.check_mirrors(env.probe());
+        Ok(())
+    }
+
+    async fn read_all_topics<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let restores = self.must_recover();
+        let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
         for id in self.cluster_ids() {
             self.select(id);
             // A program's results count only once a consumer can read them.
@@ -231,6 +263,10 @@ impl ScenarioRunner {
             partitions.into_iter().any(|partition| probe.has_open_transaction(self, to, partition))
         })
     }
+}
+
+fn reads_logs(condition: &Condition) -> bool {
+    condition.depends_on(Input::WholeLogs)
 }
 
 pub(super) async fn control<E: Environment>(

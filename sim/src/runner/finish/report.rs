@@ -139,6 +139,9 @@ impl ScenarioRunner {
     fn add_results_of_checks(&self, report: &mut RunReport) {
         report.unsettled.met_final_checks.clone_from(&self.met_final_checks);
         report.unsettled.set_aside = self.unmet_and_set_aside(report);
+        if report.verdict == Verdict::Pass {
+            report.unsettled.declared = self.declared_failures();
+        }
         if report.verdict == Verdict::Violation {
             match self.violation_mismatch() {
                 Some((Mismatch::Unexpected(index), _)) => report.unsettled.violation = Some(index),
@@ -202,7 +205,10 @@ impl ScenarioRunner {
         if !self.stalled_clients.is_empty() {
             return (Verdict::Expectation, Some(condense::list(self.stalled_clients.iter(), "; ")));
         }
-        (Verdict::Pass, None)
+        match self.unchecked_messages() {
+            Some(reason) => (Verdict::Undecided, Some(reason)),
+            None => (Verdict::Pass, None),
+        }
     }
 
     pub(super) fn violation_reports(&self) -> Vec<ViolationReport> {
@@ -288,6 +294,7 @@ impl ScenarioRunner {
 pub(super) fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
     match subject {
         Subject::Quorum if !cluster.name.is_empty() => format!("{subject} of {}", cluster.name),
+        Subject::Group(name) => Subject::Group(cluster.qualify(name)).to_string(),
         Subject::Node(_) | Subject::Controller(_) => cluster.host_name(&subject.to_string()),
         Subject::Program(name) | Subject::Invariant(name) => name.clone(),
         _ => cluster.qualify(&subject.to_string()),

@@ -53,6 +53,17 @@ pub(super) fn is_same_event(expected: &Finding, other: &Finding) -> bool {
         )
 }
 
+/// Returns true if `harm`, which Kafka allows, is a cause or an effect of the event that `expected` reports.
+pub(super) fn is_harm_of(expected: &Finding, harm: &Finding) -> bool {
+    let (expected, harm) = (&expected.violation, &harm.violation);
+    // These pairs have different subjects: a partition, a group or a program.
+    let is_seen_elsewhere = matches!(
+        (expected.checker, harm.checker),
+        (PollSkip | IntPollSkip | MissingResult, Missed) | (MissingResult, LostWrite)
+    );
+    is_seen_elsewhere || accompanies(expected.checker, harm.checker, expected.subject == harm.subject)
+}
+
 fn accompanies(expected: Checker, other: Checker, has_same_subject: bool) -> bool {
     if REPLICAS_LACK_RECORDS.contains(&expected) || CLIENTS_SEE_LOSS.contains(&expected) {
         let is_effect = CLIENTS_SEE_LOSS.contains(&other) || OFFSETS_JUMP.contains(&other);

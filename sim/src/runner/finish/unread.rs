@@ -55,6 +55,18 @@ pub(super) fn unread_by_groups(cluster: &Cluster, accounts: &GroupAccounts) -> V
 }
 
 impl ScenarioRunner {
+    /// Turns what the groups of the selected cluster have missed into findings.
+    pub(super) fn report_missed_messages(&mut self, probe: &impl ClusterProbe) {
+        let accounts = self.group_accounts(probe, &probe.view(self));
+        let unread = accounts.iter().flat_map(|(group, account)| {
+            account
+                .unread
+                .iter()
+                .map(|((topic, reason), count)| (group.as_str(), topic.as_str(), *reason, *count))
+        });
+        self.observer.report_missed(probe.now(), unread);
+    }
+
     /// Returns the accounts of all groups of the selected cluster.
     pub(super) fn group_accounts(&self, probe: &impl ClusterProbe, view: &dyn View) -> GroupAccounts {
         let own: BTreeSet<&String> = client_groups(&self.scenario).collect();

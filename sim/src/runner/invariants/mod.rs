@@ -144,6 +144,14 @@ impl ScenarioRunner {
         self.advance(env, deadline, &ConditionInputs::default(), is_decided).map(drop)
     }
 
+    /// Ends the invariants that are not about what the logs contain, such as those on events.
+    pub(super) fn end_invariants_except_on_logs(&mut self, probe: &impl ClusterProbe) {
+        self.for_each_invariant(
+            |it| !it.condition().depends_on(Input::WholeLogs),
+            |it, runner| it.examine(runner, probe, Look::Last),
+        );
+    }
+
     /// Ends all invariants, once the ledgers are closed.
     pub fn end_invariants(&mut self, probe: &impl ClusterProbe) {
         if std::mem::take(&mut self.invariants.is_active) {
@@ -189,7 +197,7 @@ impl ScenarioRunner {
         let mut reports: Vec<_> =
             stated.chain(self.invariants.closures.iter().map(WatchedClosure::report)).collect();
 
-        let required = self.scenario.finally.violations.as_ref().map_or(&[][..], |it| it.required());
+        let required = &self.scenario.finally.violations.has;
         for report in &mut reports {
             report.must_break =
                 required.iter().any(|it| it.name == report.name || it.name == reports::INVARIANT);

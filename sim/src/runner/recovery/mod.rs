@@ -90,6 +90,17 @@ impl ScenarioRunner {
         Err(failure)
     }
 
+    /// Like [`ScenarioRunner::await_recovery`], for a scenario that does not require the recovery.
+    pub(super) async fn await_rest<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        if let Some(sim) = env.simulator() {
+            return self.pending_at_stall(sim).await.map(drop);
+        }
+
+        let deadline = env.now() + Nanos(self.time_for_nodes().0);
+        let is_healthy = |runner: &ScenarioRunner, probe: &E::Probe| probe.pending(runner).is_empty();
+        self.advance(env, deadline, &ConditionInputs::metadata(), is_healthy).map(drop)
+    }
+
     /// Real nodes show neither the positions of consumers nor the backlog of replicas, so they get a single round.
     fn await_real_nodes<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let began = env.now();

@@ -124,9 +124,13 @@ impl ScenarioRunner {
         result
     }
 
-    pub(crate) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(crate) fn check_final_expectations<E: Environment>(
+        &mut self,
+        env: &mut E,
+        selects: impl Fn(&Condition) -> bool,
+    ) -> Result<(), RunFailure> {
         for (index, expect) in self.scenario.clone().finally.expect.iter().enumerate() {
-            if !self.checks_final_expectation(index) {
+            if !self.checks_final_expectation(index) || !selects(expect) {
                 continue;
             }
             let (cluster, local) = self.localize(expect);

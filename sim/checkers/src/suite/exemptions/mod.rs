@@ -47,7 +47,11 @@ impl Checkers {
         match &violation.subject {
             Subject::Partition(topic, partition) => self.view(topic, *partition).exemption(violation),
             Subject::Quorum => self.quorum_exemption(violation),
-            Subject::Node(_) | Subject::Controller(_) | Subject::Program(_) | Subject::Invariant(_) => None,
+            Subject::Group(_)
+            | Subject::Node(_)
+            | Subject::Controller(_)
+            | Subject::Program(_)
+            | Subject::Invariant(_) => None,
         }
     }
 

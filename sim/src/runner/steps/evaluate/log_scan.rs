@@ -2,7 +2,6 @@
 
 use checkers::suite::Finding;
 use reports::MirrorReport;
-use scenario::condition::Test;
 use scenario::{Condition, Subject};
 use wire::sorted::SortedSet;
 
@@ -65,11 +64,7 @@ impl Evaluator<'_> {
     pub(super) fn has_violation(&mut self, name: &str) -> bool {
         let scanned = self.memo.scan.iter().flat_map(|scan| &scan.findings);
         let findings = self.runner.observer.findings().into_iter().map(|(_, finding)| finding).chain(scanned);
-
-        // A scenario can require some findings, but not rule them out.
-        let rules_out = matches!(self.condition.checks[0].test, Test::Not(_));
-        let is_found =
-            findings.clone().any(|it| it.matches_name(name) && !(rules_out && it.is_always_tolerated()));
+        let is_found = findings.clone().any(|it| it.matches_name(name));
 
         if self.is_describing() {
             let names: SortedSet<&str> = findings.map(|finding| finding.violation.checker.name()).collect();

@@ -1,0 +1,138 @@
+//! Harm to a message fails a run by default, and `finally.violations` declares it.
+
+use serde_json::{Value, json};
+
+use crate::project::{Project, loses_ten_messages};
+
+fn declaring(mut scenario: Value, violations: Value) -> Value {
+    scenario["finally"] = json!({ "violations": violations });
+    scenario
+}
+
+fn run(scenario: Value) -> crate::project::Printed {
+    Project::with(&[("it.json", scenario)]).highwater("run it.json --seed 1 --json")
+}
+
+/// One broker, and a producer of ten messages with these settings.
+fn one_broker(config: Value, steps: Value) -> Value {
+    json!({
+        "cluster": { "brokers": 1 },
+        "topics": [{ "name": "orders" }],
+        "clients": { "shop": { "producer": { "topic": "orders", "count": 10, "start": "later", "config": config } } },
+        "steps": steps,
+    })
+}
+
+fn writes_twice() -> Value {
+    one_broker(
+        json!({ "enable.idempotence": false, "request.timeout.ms": 500, "max.in.flight.requests.per.connection": 1 }),
+        json!([
+            { "intercept": { "api": "Produce", "do": "drop_response" } },
+            { "start": "shop" },
+            { "wait": "3s" },
+        ]),
+    )
+}
+
+/// The reader is killed after it has committed ten messages, and before it has processed them.
+fn skips_messages() -> Value {
+    let mut scenario = one_broker(
+        json!({}),
+        json!([{ "start": "shop" }, { "wait": "2s" }, { "start": "reader" }, { "wait": "6s" }, { "kill": "reader" }]),
+    );
+    scenario["clients"]["reader"] = json!({ "consumer": {
+        "topics": ["orders"], "group": "billing", "commit": "before", "processing": "1s", "start": "later",
+        "config": { "auto.offset.reset": "earliest" },
+    } });
+    scenario
+}
+
+#[test]
+fn harm_fails_unless_it_is_declared() {
+    for (scenario, checker, scope, words) in [
+        (loses_ten_messages(), "lost-write", "orders", "the loss"),
+        (writes_twice(), "duplicate", "orders", "the duplicates"),
+        (skips_messages(), "missed", "billing", "the missed messages"),
+    ] {
+        let with = |violations| run(declaring(scenario.clone(), violations));
+        let advice = format!("add \\\"violations\\\": {{ \\\"allow\\\": [\\\"{checker}\\\"] }}");
+        run(scenario.clone()).assert(3, &[&advice]);
+
+        with(json!({ "allow": [{ checker: scope }] }))
+            .assert(0, &[&format!("with {words} that the scenario allows")]);
+        with(json!({ "allow": [{ checker: "other" }] })).assert(3, &["but not by the scenario"]);
+        with(json!({ "has": [checker] })).assert(0, &[&format!("with {words} that the scenario expects")]);
+    }
+}
+
+#[test]
+fn allow_neither_requires_harm_nor_excuses_a_broken_guarantee() {
+    let mut scenario = declaring(loses_ten_messages(), json!({ "allow": ["lost-write"] }));
+    scenario["clients"]["shop"]["producer"]["config"]["acks"] = json!("all");
+    let sound = run(scenario.clone());
+    assert!(sound.code == 0 && sound.json()["declared"].is_null(), "{sound:?}");
+
+    scenario["cluster"]["mutants"] = json!(["ack-before-replication"]);
+    run(scenario).assert(3, &["lost-write on orders-0 violates a guarantee"]);
+}
+
+#[test]
+fn a_group_may_begin_at_the_end_of_the_log() {
+    let mut scenario = skips_messages();
+    scenario["clients"]["reader"]["consumer"]["config"] = json!({});
+    scenario["finally"] = json!({ "expect": { "group": "billing", "missed": 10 } });
+    run(scenario).assert(0, &["10 missed"]);
+}
+
+#[test]
+fn an_offline_partition_is_restored_and_read() {
+    let ending = |fault: Value| {
+        let mut scenario =
+            one_broker(json!({}), json!([{ "start": "shop" }, { "wait": "2s" }, fault, { "wait": "12s" }]));
+        // This is about the cluster as the steps leave it.
+        scenario["finally"] = json!({ "expect": { "partition": "orders-0", "leader": "none" } });
+        scenario
+    };
+
+    run(ending(json!({ "kill": "broker-1" }))).assert(0, &["10 acknowledged, all present"]);
+    run(ending(json!({ "power_off": "broker-1", "unsynced": "lost" })))
+        .assert(3, &["10 acknowledged, 10 lost"]);
+}
+
+#[test]
+fn messages_that_cannot_be_checked_leave_a_run_undecided() {
+    let command = "kafka-producer-perf-test --topic orders --num-records 10 --record-size 10 --throughput -1 \
+                   --producer-props bootstrap.servers=broker-1:9092 acks=0";
+    let scenario = one_broker(json!({}), json!([{ "command": command }, { "wait": "1s" }]));
+    run(scenario.clone()).assert(7, &["10 not checked", "unseen"]);
+
+    let mut allowed = declaring(scenario, json!({ "allow": ["unseen"] }));
+    run(allowed.clone()).assert(0, &["with the unchecked messages that the scenario allows"]);
+    allowed["finally"]["fail_on_loss"] = json!(true);
+    run(allowed).assert(7, &["--fail-on-loss"]);
+}
+
+#[test]
+fn the_verdict_counts_failed_sends() {
+    let scenario = one_broker(
+        json!({ "retries": 0, "enable.idempotence": false }),
+        json!([
+            { "intercept": { "api": "Produce", "do": { "error": "NOT_ENOUGH_REPLICAS" } } },
+            { "start": "shop" },
+            { "wait": "3s" },
+        ]),
+    );
+    run(scenario).assert(0, &["9 acknowledged, all present; 1 send failed"]);
+}
+
+#[test]
+fn an_entry_of_allow_that_cannot_apply_is_refused() {
+    for (violations, message) in [
+        (json!({ "allow": ["duplicate"], "lacks": ["duplicate"] }), "but \"lacks\" forbids it"),
+        (json!({ "allow": ["invariant"] }), "move it to"),
+        (json!({ "allow": [{ "duplicate": "a", "lost-write": "a" }] }), "exactly one checker"),
+        (json!({ "allow": [{ "name": "missed", "topic": "orders" }] }), "belongs to a group"),
+    ] {
+        run(declaring(loses_ten_messages(), violations)).assert(2, &[message]);
+    }
+}
