@@ -137,15 +137,19 @@ fn verdict(check: &Check<'_>, round: &Round, findings: &[OutsideFinding]) -> (Ve
         round.deliveries.iter().filter_map(|delivery| delivery.problem.as_ref()).chain(&round.problems);
     let problems: Vec<&String> = problems.collect();
     let problems = (!problems.is_empty()).then(|| condense::list(problems.iter(), "; "));
-    match (crash, broken, problems) {
-        (Some(crash), ..) => (Verdict::Crash, Some(crash)),
-        (_, Some(broken), Some(problems)) => {
-            (Verdict::Violation, Some(format!("{broken}\nBesides, {problems}")))
-        }
-        (_, Some(broken), None) => (Verdict::Violation, Some(broken)),
-        (_, _, Some(problems)) => (Verdict::Expectation, Some(problems)),
-        (None, None, None) => (Verdict::Pass, None),
-    }
+
+    let of_check =
+        |problem: &Option<String>, failure| if problem.is_some() { failure } else { Verdict::Pass };
+    let verdict = Verdict::of([
+        of_check(&crash, Verdict::Crash),
+        of_check(&broken, Verdict::Violation),
+        of_check(&problems, Verdict::Expectation),
+    ]);
+    let reason = match (broken, problems) {
+        (Some(broken), Some(problems)) => Some(format!("{broken}\nBesides, {problems}")),
+        (broken, problems) => broken.or(problems),
+    };
+    (verdict, crash.or(reason))
 }
 
 fn violation(

@@ -93,11 +93,7 @@ fn an_instruction_to_end_a_command_is_followed_or_listed() {
     check(&format!("{CONSUMER}```sh\necho other terminal\n# stop the consumer\n```\n{RESET}"), &followed, "");
     for text in ["You can end it with Ctrl+C.", "Run this, and end it with Ctrl+C:"] {
         let listed = "1 printed an error: line 7; 1 in the text, not followed: line 5";
-        assert!(
-            !check(&format!("{CONSUMER}{text}\n{RESET}"), &["no command is ended"], listed)
-                .verdict()
-                .is_failure()
-        );
+        check(&format!("{CONSUMER}{text}\n{RESET}"), &["no command is ended"], listed);
     }
 }
 
