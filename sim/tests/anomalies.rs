@@ -13,9 +13,12 @@ use wire::sorted::{SortedMap, SortedSet};
 const ROWS: usize = 61;
 
 /// JSON pointers at which a twin may differ, in addition to settings, mutants and controllers.
-const ALLOWED_DIFFERENCES: [(&str, &str); 13] = [
+const ALLOWED_DIFFERENCES: [(&str, &str); 15] = [
     ("A08", "/steps/0/command"),
     ("A16", "/steps/6"),
+    // The fix changes when the request leaves that must take the slow link.
+    ("A18", "/steps/2/wait"),
+    ("A21", "/steps/5/wait"),
     ("A21", "/steps/0/command"),
     ("A26", "/clients/billing/consumer/commit"),
     ("A54", "/clients/first/consumer/commit"),
