@@ -299,7 +299,7 @@ events! {
     // --- consumers
     /// A poll has returned records.
     Polled: Client;
-    /// A poll of a transactional client has returned records.
+    /// A poll has returned records to a transactional client, or to a consumer that commits first.
     RecordsBuffered: Client;
     /// A consumer's position was set: at its start, to a committed offset, or because it was invalid.
     PositionReset: Client;
