@@ -11,7 +11,7 @@ from configurations import Json
 
 VIOLATION = 3
 # A failed step, a violation, a cluster that does not recover and a failed assertion still leave a report.
-EXIT_CODES_WITH_REPORT = (0, 1, VIOLATION, 4, 6)
+EXIT_CODES_WITH_REPORT = (0, 1, VIOLATION, 4, 6, 7)
 TIMEOUT_SECONDS = 3600
 
 

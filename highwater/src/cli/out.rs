@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::ColorChoice;
 use anstream::adapter::strip_str;
+use reports::Verdict;
 use reports::plain::{escape_workflow_commands, escape_workflow_commands_in_json, sanitize};
 
 use super::USAGE;
@@ -106,7 +107,9 @@ pub fn finish(code: u8) -> u8 {
             eprintln(&format!(
                 "error: standard output cannot be written: {error}\n  = help: the result is lost; run it again"
             ));
-            if code == 0 { USAGE } else { code }
+            // The lost output is the better reason for work that was left undone.
+            let has_no_failure = [Verdict::Pass, Verdict::Undecided].map(Verdict::exit_code).contains(&code);
+            if has_no_failure { USAGE } else { code }
         }
     }
 }
