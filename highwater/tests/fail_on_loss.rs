@@ -1,20 +1,13 @@
 //! `--fail-on-loss` and `finally.fail_on_loss`.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::project::{Project, expects_leader, loses_ten_messages};
-
-/// Returns a scenario that passes although it loses messages.
-fn allows_its_loss() -> Value {
-    let mut scenario = loses_ten_messages();
-    scenario["finally"] = json!({ "violations": { "allow": ["lost-write"] } });
-    scenario
-}
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn an_allowed_loss_passes_without_the_option() {
-    let project = Project::with(&[("loss.json", allows_its_loss()), ("fine.json", expects_leader(1))]);
+    let project = Project::with(&[("loss.json", loses_ten_messages()), ("fine.json", expects_leader(1))]);
     project
         .highwater("run loss.json --seed 1 -q")
         .assert(0, &["PASS, with the loss that the scenario allows"]);
@@ -74,7 +67,7 @@ fn a_loss_whose_records_return_does_not_fail_the_run() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn all_outputs_of_a_run_agree_that_it_has_failed() {
-    let project = Project::with(&[("loss.json", allows_its_loss())]);
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
     let run = project
         .highwater("run loss.json --seed 1 --fail-on-loss --json --junit j.xml --sarif s.json --record r");
     run.assert(3, &["the run lost 10 acknowledged messages"]);
@@ -90,7 +83,7 @@ fn all_outputs_of_a_run_agree_that_it_has_failed() {
 
 #[test]
 fn a_sweep_fails_and_its_commands_and_shards_carry_the_option() {
-    let project = Project::with(&[("loss.json", allows_its_loss())]);
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
     let sweep =
         project.highwater("sweep loss.json --seeds 1..2 --fail-on-loss --json --jsonl runs --junit j.xml");
     sweep.assert(3, &["highwater run loss.json --seed 2 --fail-on-loss"]);
@@ -126,7 +119,7 @@ fn a_loss_fails_although_the_scenario_requires_it_or_a_command_has_written_it() 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_shrunk_loss_fails_without_the_option() {
-    let project = Project::with(&[("loss.json", allows_its_loss())]);
+    let project = Project::with(&[("loss.json", loses_ten_messages())]);
     project.highwater("shrink loss.json --seed 1").assert(2, &["add --fail-on-loss"]);
     project
         .highwater("shrink loss.json --seed 1 --fail-on-loss --out small.json")

@@ -56,7 +56,7 @@ fn harm_fails_unless_it_is_declared() {
     ] {
         let with = |violations| run(declaring(scenario.clone(), violations));
         let advice = format!("add \\\"violations\\\": {{ \\\"allow\\\": [\\\"{checker}\\\"] }}");
-        run(scenario.clone()).assert(3, &[&advice]);
+        with(json!({})).assert(3, &[&advice]);
 
         with(json!({ "allow": [{ checker: scope }] }))
             .assert(0, &[&format!("with {words} that the scenario allows")]);

@@ -92,7 +92,7 @@ impl Printed {
     }
 }
 
-/// Returns a scenario in which a leader that is cut off acknowledges ten messages and dies. Kafka allows their loss.
+/// Returns a scenario in which a leader that is cut off acknowledges ten messages and dies. It allows their loss.
 pub fn loses_ten_messages() -> Value {
     json!({
         "cluster": { "brokers": 2, "config": { "broker.session.timeout.ms": 3000 } },
@@ -105,6 +105,7 @@ pub fn loses_ten_messages() -> Value {
             { "kill": "broker-1" },
             { "wait": "5s" },
         ],
+        "finally": { "violations": { "allow": ["lost-write"] } },
     })
 }
 

@@ -113,9 +113,10 @@ fn an_expectation_that_is_set_aside_takes_about_its_original_time() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn only_an_explicit_ban_fails_a_loss_that_kafka_allows() {
+fn a_change_that_brings_a_loss_fails_unless_that_is_allowed() {
     for (finally, code) in [
-        (json!({ "violations": [] }), 0),
+        (json!({ "violations": [] }), 3),
+        (json!({ "violations": { "allow": ["lost-write"] } }), 0),
         (json!({ "violations": { "lacks": ["lost-write"] } }), 3),
         (json!({ "fail_on_loss": true }), 3),
     ] {

@@ -404,25 +404,22 @@ pub(super) fn unreached(tally: &InvariantTally, totals: &SweepTotals, info: &Swe
 /// Returns the lines on what the checkers found in runs that passed, and why those passed all the same.
 fn allowed(totals: &SweepTotals) -> Vec<String> {
     let passed = totals.count(Verdict::Pass);
-    let rule = match totals.passed_with_broken_guarantee {
-        0 => "as Kafka allows",
-        _ => "as Kafka or the scenario's \"finally\" allows",
+    let line = |runs: u64, outcome: &str| {
+        format!("{runs} of the {passed} runs that passed {outcome}, as the scenario declares")
     };
-    let line =
-        |runs: u64, outcome: &str| format!("{runs} of the {passed} runs that passed {outcome}, {rule}");
 
     let mut lines = Vec::new();
     if totals.passed_with_loss > 0 {
         lines.push(line(totals.passed_with_loss, "lost acknowledged messages"));
-        lines
-            .push("with --fail-on-loss, or \"fail_on_loss\": true in \"finally\", such runs fail".to_owned());
     }
     if totals.passed_with_duplicates > 0 {
         lines.push(line(totals.passed_with_duplicates, "wrote duplicates"));
     }
     if lines.is_empty() && passed == totals.runs && !totals.violations.is_empty() {
         let names = reports::condense::list(totals.violations.keys(), ", ");
-        lines.push(format!("the checkers found {names}, {rule}"));
+        lines.push(format!(
+            "the checkers found {names}, which the scenario declares or which harms no message"
+        ));
     }
     lines
 }

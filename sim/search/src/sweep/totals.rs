@@ -47,8 +47,6 @@ pub struct SweepTotals {
     pub passed_with_loss: u64,
     /// The number of runs that passed although messages are in a log more than once.
     pub passed_with_duplicates: u64,
-    /// The number of runs that passed although a guarantee was broken, which only `finally` can allow.
-    pub passed_with_broken_guarantee: u64,
     /// The longest outages of each case's runs.
     pub outages: BTreeMap<usize, OutageDistribution>,
     /// The first runs that did not pass, by seed and case.
@@ -169,8 +167,6 @@ impl SweepTotals {
             None => passed_with(Checker::LostWrite),
         };
         self.passed_with_duplicates += passed_with(Checker::Duplicate);
-        self.passed_with_broken_guarantee +=
-            u64::from(summary.verdict == Verdict::Pass && names.values().any(|promised| *promised));
         for (name, promised) in names {
             let tally = self.violations.entry(name.to_owned()).or_insert(Tally {
                 runs: 0,
