@@ -34,6 +34,23 @@ fn writes_twice() -> Value {
     )
 }
 
+/// The leader appends each attempt, and acknowledges none until its follower is back.
+fn command_writes_twice() -> Value {
+    let command = "kafka-console-producer --bootstrap-server broker-1:9092 --topic orders --request-required-acks -1 \
+                   --command-property enable.idempotence=false --command-property request.timeout.ms=1000";
+    json!({
+        "cluster": { "brokers": 2 },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "steps": [
+            { "cut": { "between": [1, 2] } },
+            { "command": command, "background": "shop", "stdin": ["a"] },
+            { "wait": "1500ms" },
+            { "heal": "all" },
+            { "wait": "3s" },
+        ],
+    })
+}
+
 /// The reader is killed after it has committed ten messages, and before it has processed them.
 fn skips_messages() -> Value {
     let mut scenario = one_broker(
@@ -52,6 +69,7 @@ fn harm_fails_unless_it_is_declared() {
     for (scenario, checker, scope, words) in [
         (loses_ten_messages(), "lost-write", "orders", "the loss"),
         (writes_twice(), "duplicate", "orders", "the duplicates"),
+        (command_writes_twice(), "duplicate", "orders", "the duplicates"),
         (skips_messages(), "missed", "billing", "the missed messages"),
     ] {
         let with = |violations| run(declaring(scenario.clone(), violations));

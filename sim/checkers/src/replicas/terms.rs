@@ -109,6 +109,12 @@ impl Partition {
         self.replicas.values().any(has)
     }
 
+    /// Returns the producer id of the batch that was appended at these offsets in an epoch.
+    pub(crate) fn producer_of_batch(&self, offsets: &Range<i64>, epoch: i32) -> Option<i64> {
+        let batch = self.batches.last_below(offsets.end, epoch)?;
+        (batch.base_offset == offsets.start).then_some(batch.producer_id)
+    }
+
     /// Returns the other places at which the newest leader has the bytes of a batch. A retry has the same bytes.
     pub(crate) fn copies_of_batch(
         &self,

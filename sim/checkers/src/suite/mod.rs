@@ -46,7 +46,7 @@ use crate::transactions::{OpenTransactions, Transactions};
 use crate::{Checker, Detail, ExemptionKind, Observation, Subject, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
-use ledger::EarlierFindings;
+use ledger::{CommandBatches, EarlierFindings};
 pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
 pub use programs::FinalEvidence;
@@ -131,6 +131,7 @@ pub struct Checkers {
     final_offsets: BTreeMap<PartitionIndex, Offsets>,
     pub ledger: Ledger,
     earlier: EarlierFindings,
+    commands: CommandBatches,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -191,6 +192,7 @@ impl Checkers {
             final_offsets: BTreeMap::new(),
             ledger: Ledger::new(scenario.has_named_clusters()),
             earlier: EarlierFindings::default(),
+            commands: CommandBatches::default(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::new(scenario.cluster.release),

@@ -11,6 +11,7 @@ use crate::evidence::Exemption;
 use crate::evidence::clock::Moment;
 use crate::evidence::resends::{Reset, Unrecognized};
 use crate::history::Message;
+use crate::ledger::Ack;
 use crate::program::Refusal;
 use crate::{Detail, ExemptionKind, Subject, Violation};
 
@@ -106,9 +107,16 @@ impl Checkers {
         self.on_writer_event(command, event);
         self.on_console_event(command, event);
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, records, .. } if *base_offset >= 0 => {
+            ClientEvent::BatchAcked { partition, base_offset, receipt, records } if *base_offset >= 0 => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.resends.acked_to_command(at, *base_offset..base_offset + records.len() as i64);
+                let ack = Ack {
+                    base_offset: *base_offset,
+                    count: records.len(),
+                    receipt: *receipt,
+                    at: self.replicas.clock.now,
+                };
+                self.on_command_batch(command, at, ack, records);
             }
             ClientEvent::BatchAcked { partition: TopicPartition { topic, .. }, .. }
             | ClientEvent::BatchFailed { topic, fate: client::FailureOutcome::Indefinite, .. } => {

@@ -41,7 +41,7 @@ impl PartitionView<'_> {
     }
 
     /// Exempts the second copy of a batch that a program's idempotent producer first `sent` at that time.
-    pub(super) fn batch_written_again(self, producer_id: i64, sent: SimTime) -> Option<Exemption> {
+    pub(in crate::suite) fn batch_written_again(self, producer_id: i64, sent: SimTime) -> Option<Exemption> {
         let refused = self.checkers.resends.unrecognized_batch((self.index()?, producer_id), sent);
         (refused.cloned())
             .or_else(|| self.forgotten_producer(producer_id))

@@ -156,6 +156,7 @@ impl Checkers {
 
     /// Keeps the duplicates from retries of which retention is about to remove a copy.
     pub(super) fn keep_duplicates_below(&mut self, at: PartitionIndex, offset: i64) {
+        self.keep_duplicates_of_commands(Some(at));
         let model = self.model(at).filter(|model| model.log_start < offset);
         let Some((model, book)) = model.zip(self.ledger.book(at)) else { return };
         let mut found = Vec::new();
@@ -187,6 +188,7 @@ impl Checkers {
 
     /// Reports the kept findings that the final read has not made again.
     pub fn report_earlier_findings(&mut self, at: SimTime) {
+        self.report_retries_of_commands(at);
         for (key, findings) in std::mem::take(&mut self.earlier.0) {
             for (violation, exemption) in findings {
                 if let Key::Duplicate(_, message) = key {

@@ -3,8 +3,9 @@
 //! This file follows acknowledgements, `takeovers` the records that leaders drop, and `removals` retention and deletions.
 //! `settle` compares what is still open with the logs, and `earlier` keeps what only a log shows before that log is
 //! destroyed. `real_nodes` does without drops, and `damaged_start` follows what a flipped log start offset hides.
-//! `progress` follows how far the groups have come.
+//! `progress` follows how far the groups have come, and `commands` the retries of commands.
 
+mod commands;
 mod damaged_start;
 mod earlier;
 mod progress;
@@ -32,6 +33,7 @@ use crate::ledger::{Ack, Entry, Loss, State, Unplaced, WriterKind};
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 use crate::transactions::Branch;
+pub(super) use commands::CommandBatches;
 pub(super) use earlier::EarlierFindings;
 pub(super) use settle::NOT_IN_LOG;
 pub use settle::{LogState, Settlement};

@@ -1,0 +1,121 @@
+//! Finds the duplicates and the reordering that the retries of a command cause.
+//!
+//! A command's records have no names by which the history could recognise them. But a retry has the bytes of its first
+//! attempt, and the producer numbers its records.
+
+use std::ops::Range;
+
+use client::SubmittedMessage;
+use wire::sorted::SortedMap;
+use world::{ProcId, SimTime};
+
+use super::Checkers;
+use crate::evidence::Exemption;
+use crate::history::PartitionIndex;
+use crate::ledger::Ack;
+use crate::replicas::terms::epoch_at;
+use crate::{Checker, ExemptionKind, Observation, Violation};
+
+#[derive(Clone, Debug, Default)]
+pub struct CommandBatches {
+    /// The acknowledged retries of which no copy has been found yet.
+    retried: Vec<Batch>,
+    /// The number of each command's newest acknowledged record in a partition, and the offset of its batch.
+    newest: SortedMap<(ProcId, PartitionIndex), (u64, i64)>,
+    /// What was found before the end of the run, with the number of records.
+    found: Vec<(Violation, Option<Exemption>, u64)>,
+}
+
+#[derive(Clone, Debug)]
+struct Batch {
+    command: ProcId,
+    at: PartitionIndex,
+    offsets: Range<i64>,
+    epoch: i32,
+    /// -1 without idempotence.
+    producer_id: i64,
+}
+
+impl Checkers {
+    pub(in crate::suite) fn on_command_batch(
+        &mut self,
+        command: ProcId,
+        at: PartitionIndex,
+        ack: Ack,
+        records: &[SubmittedMessage],
+    ) {
+        let Some(number) = records.first().map(|record| record.number) else { return };
+        let newest = self.commands.newest.get_or_default((command, at));
+        let overtaken_at = (number < newest.0 && ack.base_offset > newest.1).then_some(newest.1);
+        *newest = (number, ack.base_offset).max(*newest);
+        if overtaken_at.is_none() && !ack.receipt.is_retry {
+            return;
+        }
+
+        // Real nodes do not show their batches.
+        let Some(batch) = self.batch_in_log(command, at, ack) else { return };
+        if let Some(other) = overtaken_at {
+            let problem = format!("although it was sent before the record at offset {other}");
+            self.keep_finding(Checker::NonmonotonicSend, &batch, &problem, 1);
+        }
+        if ack.receipt.is_retry {
+            self.commands.retried.push(batch);
+        }
+    }
+
+    pub(super) fn report_retries_of_commands(&mut self, now: SimTime) {
+        self.keep_duplicates_of_commands(None);
+        for (violation, exemption, count) in std::mem::take(&mut self.commands.found) {
+            self.add_occurrences(now, violation, exemption, count, std::iter::empty());
+        }
+    }
+
+    /// Keeps the retried batches that the leader has more than once, in one partition or in all.
+    pub(super) fn keep_duplicates_of_commands(&mut self, only: Option<PartitionIndex>) {
+        for batch in std::mem::take(&mut self.commands.retried) {
+            let model = self.model(batch.at).filter(|_| only.is_none_or(|at| at == batch.at));
+            let copies =
+                model.iter().flat_map(|it| it.copies_of_batch(&batch.offsets, batch.epoch, i64::MAX));
+            // The same line can be sent twice in one millisecond, but then each copy has its own acknowledgement.
+            let is_acknowledged = |copy: &Range<i64>| {
+                self.resends
+                    .command_offsets()
+                    .any(|(at, known)| at == batch.at && known.contains(&copy.start))
+            };
+            let copies: Vec<Range<i64>> = copies.filter(|copy| !is_acknowledged(copy)).collect();
+
+            let Some(first) = copies.first() else {
+                self.commands.retried.push(batch);
+                continue;
+            };
+            let problem = format!("and is also at offset {}", first.start);
+            let count = copies.iter().map(|copy| copy.end.abs_diff(copy.start)).sum();
+            self.keep_finding(Checker::Duplicate, &batch, &problem, count);
+        }
+    }
+
+    fn batch_in_log(&self, command: ProcId, at: PartitionIndex, ack: Ack) -> Option<Batch> {
+        let model = self.model(at)?;
+        let epoch = epoch_at(&model.leader_log.epochs, ack.base_offset)?;
+        let offsets = ack.base_offset..ack.base_offset + ack.count as i64;
+        let producer_id = model.producer_of_batch(&offsets, epoch)?;
+        Some(Batch { command, at, offsets, epoch, producer_id })
+    }
+
+    fn keep_finding(&mut self, checker: Checker, batch: &Batch, problem: &str, count: u64) {
+        let (topic, partition) = self.history.name(batch.at);
+        let (command, offset) = (&self.ledger.writers[&batch.command].process, batch.offsets.start);
+        let text = format!(
+            "A record of {command} was acknowledged at offset {offset} of {topic}-{partition}, {problem}."
+        );
+
+        let exemption: Option<Exemption> = match batch.producer_id {
+            ..0 => Some(
+                ExemptionKind::NotIdempotent.because(format!("{command} sent it again without idempotence.")),
+            ),
+            producer_id => self.view(&topic, partition).batch_written_again(producer_id, SimTime::ZERO),
+        };
+        let violation = Observation::at(checker, offset, text).on_partition(&topic, partition);
+        self.commands.found.push((violation, exemption, count));
+    }
+}
