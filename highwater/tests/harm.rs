@@ -148,9 +148,71 @@ fn an_entry_of_allow_that_cannot_apply_is_refused() {
     for (violations, message) in [
         (json!({ "allow": ["duplicate"], "lacks": ["duplicate"] }), "but \"lacks\" forbids it"),
         (json!({ "allow": ["invariant"] }), "move it to"),
+        (json!({ "allow": ["StrongIsr"] }), "takes only harm to messages"),
         (json!({ "allow": [{ "duplicate": "a", "lost-write": "a" }] }), "exactly one checker"),
         (json!({ "allow": [{ "name": "missed", "topic": "orders" }] }), "belongs to a group"),
     ] {
         run(declaring(loses_ten_messages(), violations)).assert(2, &[message]);
+    }
+}
+
+#[test]
+fn restoring_loses_nothing_that_the_last_leader_has() {
+    let mut scenario = one_broker(
+        json!({}),
+        json!([{ "stop": "broker-2" }, { "start": "shop" }, { "wait": "2s" }, { "stop": "broker-1" }, { "wait": "1s" }]),
+    );
+    scenario["cluster"] = json!({ "brokers": 2 });
+    scenario["topics"][0] = json!({ "name": "orders", "assignment": [[1, 2]], "config": { "unclean.leader.election.enable": true } });
+    let project = Project::with(&[("it.json", scenario)]);
+    project.highwater("sweep it.json --seeds 1..4").assert(0, &["40 acknowledged, all present"]);
+}
+
+#[test]
+fn a_field_that_needs_the_logs_does_not_delay_the_others() {
+    let mut scenario = declaring(skips_messages(), json!({ "allow": ["missed"] }));
+    scenario["steps"].as_array_mut().unwrap().push(json!({ "kill": "broker-1" }));
+    scenario["finally"]["expect"] =
+        json!({ "group": "billing", "members": { "at_least": 0 }, "missed": { "at_least": 1 } });
+    run(scenario).assert(1, &["no coordinator"]);
+}
+
+#[test]
+fn a_step_sees_missed_messages_and_a_misspelled_group_fails() {
+    let mut scenario =
+        declaring(skips_messages(), json!({ "allow": ["missed"], "lacks": [{ "missed": "biling" }] }));
+    scenario["steps"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({ "expect": { "violation": "missed" }, "within": "1s" }));
+    run(scenario).assert(1, &["which this run does not have", "name one of: billing"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_plan_may_do_the_harm_that_its_scenario_requires() {
+    let project = Project::with(&[("it.json", declaring(writes_twice(), json!({ "has": ["duplicate"] })))]);
+    project
+        .highwater("sweep it.json --max-faults 1 --faults request_drop")
+        .assert(0, &["no message is written twice does not survive"]);
+}
+
+/// Each cluster runs without `finally`, so that only the defaults judge it.
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn chaos_passes_sound_clusters_and_fails_their_weakened_twins() {
+    for (name, weakening, harm) in [
+        ("classic", r#"/clients/shop/producer/config={"enable.idempotence":false}"#, "duplicate"),
+        ("transactions", "/clients/billing/consumer/config/isolation.level=read_uncommitted", "G1a"),
+        ("consumer-protocol", r#"/clients/shop/producer/config={"acks":1}"#, "lost-write"),
+        ("two-groups", "/clients/billing/consumer/commit=before", "missed"),
+    ] {
+        let text = crate::docs::read(&format!("scenarios/chaos/sound-{name}.json"));
+        let mut scenario: Value = serde_json::from_str(&text).unwrap();
+        scenario.as_object_mut().unwrap().remove("finally");
+        let project = Project::with(&[("it.json", scenario)]);
+
+        project.highwater("sweep it.json --seeds 1..100 -q").assert(0, &["100 runs passed"]);
+        project.highwater(&format!("sweep it.json --seeds 1..100 -q --set {weakening}")).assert(3, &[harm]);
     }
 }

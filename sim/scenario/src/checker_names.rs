@@ -212,7 +212,7 @@ impl Checker {
 
     /// The checkers of harm to a message, each with the words by which a verdict names that harm. Their violations keep a
     /// run from passing even where Kafka allows them, unless the scenario declares them.
-    pub const HARMS: [(Checker, &str); 10] = [
+    pub const HARMS: [(Checker, &str); 12] = [
         (Checker::LostWrite, "the loss"),
         (Checker::Duplicate, "the duplicates"),
         (Checker::NonmonotonicSend, "the reordering"),
@@ -222,6 +222,8 @@ impl Checker {
         (Checker::MirrorSkip, "the missing copies"),
         (Checker::MirrorDuplicate, "the repeated copies"),
         (Checker::MirrorReorder, "the reordered copies"),
+        (Checker::MissingResult, "the missing results"),
+        (Checker::DuplicateResult, "the repeated results"),
         (Checker::Unseen, "the unchecked messages"),
     ];
 

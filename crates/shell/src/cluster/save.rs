@@ -28,7 +28,11 @@ impl Lab {
                 (stage.world().digest().end, runner.harms())
             })?;
         if !harms.is_empty() {
-            document["finally"]["violations"] = json!({ "allow": harms });
+            let violations = &mut document["finally"]["violations"];
+            if violations.is_array() {
+                *violations = json!({ "has": violations.take() });
+            }
+            violations["allow"] = json!(harms);
         }
 
         let text = search::shrink::write::text(&document);

@@ -127,11 +127,11 @@ fn check_allowed(
     lacks: &[DeclaredViolation],
 ) -> Result<(), Diagnostic> {
     let name = &allowed.name;
-    if Checker::named(name).is_none_or(|checker| checker == Checker::Invariant) {
-        let problem =
-            place.error(format!("\"allow\" names the invariant \"{name}\", but takes only harm to messages"));
+    if Checker::named(name).and_then(Checker::harm).is_none() {
+        let harms = Checker::HARMS.map(|(checker, _)| checker.name()).join(", ");
+        let problem = place.error(format!("\"allow\" takes only harm to messages, and \"{name}\" is none"));
         return Err(
-            problem.help("to require that it breaks, move it to \"has\"; otherwise remove the invariant")
+            problem.help(format!("remove it, or move it to \"has\" to require it. \"allow\" takes {harms}"))
         );
     }
 
@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn each_kind_of_harm_has_a_short_form() {
         let keys: Vec<&str> = VIOLATION.objects()[0].fields.iter().map(|field| field.name).collect();
-        let harms = Checker::HARMS.map(|(checker, _)| checker.name());
-        assert_eq!(keys, [&["name", "topic"][..], &harms].concat());
+        let harms = Checker::HARMS.iter().filter(|(checker, _)| checker.concern() != Concern::Program);
+        assert_eq!(keys[2..], Vec::from_iter(harms.map(|(checker, _)| checker.name())));
     }
 }

@@ -2,7 +2,7 @@
 
 use checkers::Checker;
 use scenario::condition::{FieldCheck, FieldType, Figure, Input};
-use scenario::{Condition, Duration, Scenario, Step, Verb};
+use scenario::{Condition, DeclaredViolation, Duration, Scenario, Step, Verb};
 use serde_json::{Value, json};
 use sim::runner::environment::capabilities::any_verb;
 use sim::runner::{self, Checkpoint, PlannedStep, RunOptions};
@@ -140,18 +140,21 @@ impl Base {
             return;
         }
 
-        let finally = &mut self.document["finally"];
+        let violations = &mut self.document["finally"]["violations"];
         if declared.is_exhaustive {
             // A list also rules out what it does not name.
             let names = Checker::ALL.iter().map(|checker| checker.name());
             let unlisted: Vec<&str> =
                 names.filter(|name| declared.has.iter().all(|it| it.name != *name)).collect();
-            finally["violations"] = json!({ "lacks": unlisted });
-        } else if declared.allow.is_empty() && declared.lacks.is_empty() {
-            remove(finally, "violations");
-        } else {
-            remove(&mut finally["violations"], "has");
+            *violations = json!({ "has": violations.take(), "lacks": unlisted });
         }
+
+        // A step that stays may do that harm in every plan.
+        let written = std::mem::take(list(&mut violations["has"]));
+        let is_harm = |it: &DeclaredViolation| Checker::named(&it.name).and_then(Checker::harm).is_some();
+        let harm = written.into_iter().zip(&declared.has).filter(|(_, it)| is_harm(it));
+        list(&mut violations["allow"]).extend(harm.map(|(entry, _)| entry));
+        remove(violations, "has");
         self.changes.push("The violations that \"finally\" requires are not required of a plan.".to_owned());
     }
 

@@ -27,7 +27,7 @@ pub enum Question {
 pub struct PlanResult {
     pub plan: FaultPlan,
     pub summary: RunSummary,
-    /// A plan that does not pass has at least one. One that passes can have a loss that Kafka allows.
+    /// A plan that does not pass has at least one. One that passes can have a loss that its scenario allows.
     pub broken: Vec<Question>,
     pub undecided: Vec<Question>,
 }

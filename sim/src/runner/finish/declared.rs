@@ -6,13 +6,13 @@
 use std::collections::BTreeSet;
 
 use checkers::suite::Finding;
-use checkers::{Checker, Detail, Subject};
+use checkers::{Checker, Detail, ExemptionKind, Subject};
 use reports::ledger::Account;
 use reports::plain::counted;
 use reports::{Declared, ViolationReport, condense};
 use scenario::{ClusterId, DeclaredViolation};
 
-use super::report::describe_subject;
+use super::report::{client_groups, describe_subject};
 use super::same_event::{is_harm_of, is_same_event};
 use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
 
@@ -41,7 +41,7 @@ impl ScenarioRunner {
         let accounts = self.observer.ledger_report(&self.scenario).accounts;
         let account = accounts.iter().find(|it| !it.balance.unchecked.is_empty() && !is_declared(it))?;
         let advice = match finally.fail_on_loss {
-            true => "--fail-on-loss (finally.fail_on_loss) requires that".to_owned(),
+            true => "--fail-on-loss (finally.fail_on_loss) requires that all are".to_owned(),
             false => format!("to pass without that, {}", self.how_to_allow(Checker::Unseen)),
         };
         Some(format!("not every message in {} could be checked; {advice}", account.topic))
@@ -178,7 +178,11 @@ impl ScenarioRunner {
 
     /// Returns true for repeated or reordered results of a program, whose `delivery` says whether they may occur.
     fn is_left_to_delivery(&self, found: &Found<'_>) -> bool {
-        let is_judged = matches!(found.1.violation.checker, Checker::Duplicate | Checker::NonmonotonicSend);
+        let Finding { violation, exemption_kind, .. } = found.1;
+        let is_of_program = matches!(violation.detail, Detail::Program { .. })
+            || *exemption_kind == Some(ExemptionKind::SentByProgram);
+        let is_judged =
+            is_of_program && matches!(violation.checker, Checker::Duplicate | Checker::NonmonotonicSend);
         let Some(topic) = found.1.violation.subject.topic().filter(|_| is_judged) else { return false };
         let mut deliveries = self.scenario.programs().filter_map(|(_, program)| program.delivery.as_ref());
         found.0 == self.observer.cluster_of_programs()
@@ -233,15 +237,18 @@ impl ScenarioRunner {
         (mismatch, format!("{}. {advice}", reason.trim_end_matches('.')))
     }
 
-    /// Fails if `lacks` forbids a violation on a topic that has never existed, and so has checked nothing.
+    /// Fails if `lacks` forbids a violation on a topic or a group that has never existed, and so has checked nothing.
     pub(super) fn check_topics_of_violations(&self) -> Result<(), RunFailure> {
         let forbidden = &self.scenario.finally.violations.lacks;
         if forbidden.is_empty() {
             return Ok(());
         }
 
-        let mut known = BTreeSet::new();
+        let (mut known, mut groups) = (BTreeSet::new(), BTreeSet::new());
         self.inspect_each_cluster(|runner| {
+            let readers = client_groups(&runner.scenario).map(String::as_str);
+            let readers = readers.chain(runner.observer.checkers.ledger.groups());
+            groups.extend(readers.map(|group| runner.scenario.cluster.qualify(group)));
             let declared = runner.scenario.topics.iter().map(|topic| &topic.name);
             let existing = runner.observer.cluster.partitions.keys().map(|(topic, _)| topic);
             known.extend(declared.chain(existing).map(|topic| runner.scenario.cluster.qualify(topic)));
@@ -252,15 +259,17 @@ impl ScenarioRunner {
             self.scenario.any_command(&|words| words.iter().any(|word| word == local))
         };
 
-        let on_topics = forbidden.iter().filter(|violation| violation.name != Checker::Missed.name());
-        let mut topics = on_topics.filter_map(|violation| violation.scope.as_ref());
-        let Some(topic) = topics.find(|topic| !known.contains(*topic) && !is_in_command(topic)) else {
-            return Ok(());
-        };
-        Err(RunFailure::expectation(format!(
-            "finally.violations forbids a violation on the topic \"{topic}\", which this run does not have; remove \"topic\", or name one of: {}",
-            condense::list(known.iter(), ", ")
-        )))
+        for DeclaredViolation { name, scope } in forbidden {
+            let (noun, known) =
+                if name == Checker::Missed.name() { ("group", &groups) } else { ("topic", &known) };
+            if let Some(scope) = scope.as_ref().filter(|it| !known.contains(*it) && !is_in_command(it)) {
+                return Err(RunFailure::expectation(format!(
+                    "finally.violations forbids a violation on the {noun} \"{scope}\", which this run does not have; write only \"{name}\", or name one of: {}",
+                    condense::list(known.iter(), ", ")
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the index of the selected finding that names the event of the first most directly. The effects of a loss

@@ -16,8 +16,8 @@ mod same_event;
 pub mod unread;
 
 use reports::FinalCheck;
-use scenario::condition::Input;
-use scenario::{Checker, ClientKind, ClusterId, Condition};
+use scenario::condition::{FieldCheck, Input};
+use scenario::{Checker, ClientKind, ClusterId, NodeDef};
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState};
 
@@ -49,11 +49,12 @@ impl ScenarioRunner {
         let mut before_restoring = None;
         let drained = async {
             self.drain(env).await?;
-            if may_restore && self.has_unreadable_messages(env.probe()) {
+            let unreadable = if may_restore { self.unreadable_partitions(env.probe()) } else { Vec::new() };
+            if !unreadable.is_empty() {
                 // The user's conditions are about the cluster as the steps have left it.
                 self.end_invariants_except_on_logs(env.probe());
                 before_restoring = Some(self.check_final_expectations(env, |it| !reads_logs(it)));
-                self.restore_to_read(env).await?;
+                self.restore_to_read(env, &unreadable).await?;
             }
             self.read_all_topics(env).await
         }
@@ -210,6 +211,15 @@ impl ScenarioRunner {
 
     /// Ends all faults, and gets every node running again that `finally.leave_down` does not keep down.
     async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        self.restore_nodes(env, |_| true).await
+    }
+
+    /// Like [`ScenarioRunner::restore_cluster`], but starts only the selected nodes.
+    async fn restore_nodes<E: Environment>(
+        &mut self,
+        env: &mut E,
+        selects: impl Fn(&NodeDef) -> bool,
+    ) -> Result<(), RunFailure> {
         env.heal_everything();
         self.observer.outages.history.heal_links(env.now());
         if let Some(simulation) = env.simulator() {
@@ -218,6 +228,7 @@ impl ScenarioRunner {
         let nodes = self
             .scenario
             .all_nodes()
+            .filter(|node| selects(node))
             .filter(|node| !self.not_joined.contains(&node.name) && !self.left_down.contains(&node.name));
         let procs: Vec<ProcId> = nodes.filter_map(|node| env.probe().process(&node.name)).collect();
         for &proc in &procs {
@@ -265,8 +276,8 @@ impl ScenarioRunner {
     }
 }
 
-fn reads_logs(condition: &Condition) -> bool {
-    condition.depends_on(Input::WholeLogs)
+fn reads_logs(check: &FieldCheck) -> bool {
+    check.field.inputs.contains(&Input::WholeLogs)
 }
 
 pub(super) async fn control<E: Environment>(

@@ -3,46 +3,93 @@
 
 use checkers::history::PartitionIndex;
 use reports::Tone;
+use scenario::ClusterId;
+use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 
-use crate::runner::environment::{ClusterProbe, Environment};
+use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment};
+use crate::runner::recovery::damage::PartitionKey;
 use crate::runner::{RunFailure, ScenarioRunner};
 
+/// A partition with acknowledged messages that has no leader, or an open transaction.
+pub(super) struct Unreadable {
+    cluster: ClusterId,
+    key: PartitionKey,
+    leader_epoch: i32,
+    /// If it has no leader: the name of a broker whose disk has the whole log of the last one.
+    heir: Option<String>,
+}
+
 impl ScenarioRunner {
-    /// Returns true if acknowledged messages are in a partition without a leader, or may be behind an open transaction.
-    pub(super) fn has_unreadable_messages(&self, probe: &impl ClusterProbe) -> bool {
+    /// Returns nothing if the cluster has been restored already.
+    pub(super) fn unreadable_partitions(&self, probe: &impl ClusterProbe) -> Vec<Unreadable> {
+        let mut all = Vec::new();
         if self.must_recover() {
-            return false;
+            return all;
         }
 
-        let mut is_found = false;
         self.inspect_each_cluster(|runner| {
-            let checkers = &runner.observer.checkers;
-            let written = checkers.ledger.balances().filter(|(.., balance)| balance.acknowledged > 0);
+            let balances = runner.observer.checkers.ledger.balances();
+            let written = balances.filter(|(.., balance)| balance.acknowledged > 0);
             let written: SortedSet<PartitionIndex> = written.map(|(at, ..)| at).collect();
-
-            is_found |= written.iter().any(|at| {
-                let partition = checkers.partition_of(*at);
-                let (topic, index) = (&*partition.topic, partition.partition);
-                let exists = runner.observer.cluster.partitions.contains_key(&(topic.to_owned(), index));
-                exists
-                    && (!probe.has_running_leader(runner, topic, index)
-                        || checkers.awaits_takeover(topic, index)
-                        || probe.has_open_transaction(runner, topic, index))
-            });
+            all.extend(written.iter().filter_map(|at| runner.unreadable(probe, *at)));
         });
-        is_found
+        all
+    }
+
+    fn unreadable(&self, probe: &impl ClusterProbe, at: PartitionIndex) -> Option<Unreadable> {
+        let checkers = &self.observer.checkers;
+        let partition = checkers.partition_of(at);
+        let (topic, index) = (&*partition.topic, partition.partition);
+        let key = (topic.to_owned(), index);
+        let leader_epoch = self.observer.cluster.partitions.get(&key)?.leader_epoch;
+
+        let is_offline = !probe.has_running_leader(self, topic, index);
+        if !is_offline
+            && !checkers.awaits_takeover(topic, index)
+            && !probe.has_open_transaction(self, topic, index)
+        {
+            return None;
+        }
+
+        let copy = checkers.intact_copy(topic, index).filter(|_| is_offline);
+        let heir = copy.and_then(|(id, _)| self.scenario.cluster.nodes.iter().find(|node| node.id == id));
+        Some(Unreadable {
+            cluster: self.selected(),
+            key,
+            leader_epoch,
+            heir: heir.map(|node| node.name.clone()),
+        })
     }
 
     /// Heals all faults, starts all nodes, and waits for them.
-    pub(super) async fn restore_to_read<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    pub(super) async fn restore_to_read<E: Environment>(
+        &mut self,
+        env: &mut E,
+        unreadable: &[Unreadable],
+    ) -> Result<(), RunFailure> {
         let text = "is restored, so that its messages can be checked".to_owned();
         self.observer.add_entry(env.now(), "cluster", text, Tone::Plain);
-        self.restore_cluster(env).await?;
         if env.simulator().is_some() {
             self.time_limit = self.scenario.recovery_limit;
         }
 
+        // A stale replica that came up first could win an unclean election, and lose what the steps have not lost.
+        let is_heir = |name: &String| unreadable.iter().any(|it| it.heir.as_ref() == Some(name));
+        self.restore_nodes(env, |node| node.controller || is_heir(&node.name)).await?;
+        let deadline = env.now() + Nanos(self.scenario.finally.catch_up_time().0);
+        for Unreadable { cluster, key, leader_epoch, .. } in unreadable.iter().filter(|it| it.heir.is_some())
+        {
+            self.select(*cluster);
+            self.advance(env, deadline, &ConditionInputs::metadata(), |runner, probe| {
+                let state = runner.observer.cluster.partitions.get(key);
+                state.is_none_or(|it| {
+                    it.leader_epoch > *leader_epoch && probe.has_running_leader(runner, &key.0, key.1)
+                })
+            })?;
+        }
+
+        self.restore_cluster(env).await?;
         for id in self.cluster_ids() {
             self.select(id);
             self.await_rest(env).await?;

@@ -56,7 +56,7 @@ pub(super) fn unread_by_groups(cluster: &Cluster, accounts: &GroupAccounts) -> V
 
 impl ScenarioRunner {
     /// Turns what the groups of the selected cluster have missed into findings.
-    pub(super) fn report_missed_messages(&mut self, probe: &impl ClusterProbe) {
+    pub(crate) fn report_missed_messages(&mut self, probe: &impl ClusterProbe) {
         let accounts = self.group_accounts(probe, &probe.view(self));
         let unread = accounts.iter().flat_map(|(group, account)| {
             account

@@ -124,16 +124,21 @@ impl ScenarioRunner {
         result
     }
 
+    /// Checks the selected fields of each expectation in `finally`.
     pub(crate) fn check_final_expectations<E: Environment>(
         &mut self,
         env: &mut E,
-        selects: impl Fn(&Condition) -> bool,
+        selects: impl Fn(&scenario::condition::FieldCheck) -> bool,
     ) -> Result<(), RunFailure> {
         for (index, expect) in self.scenario.clone().finally.expect.iter().enumerate() {
-            if !self.checks_final_expectation(index) || !selects(expect) {
+            let (cluster, mut local) = self.localize(expect);
+            local.checks.retain(&selects);
+            if !self.checks_final_expectation(index) || local.checks.is_empty() {
                 continue;
             }
-            let (cluster, local) = self.localize(expect);
+
+            // Its other fields may have held earlier.
+            self.met_final_checks.retain(|met| *met != FinalCheck::Expectation(index));
             env.refresh(self, &inputs_of(&local));
             let Evaluation { holds, found } =
                 self.in_cluster(cluster, |runner| evaluate(&local, &env.probe().view(runner)));

@@ -29,7 +29,14 @@ impl LogScan {
     pub fn take(condition: &Condition, runner: &ScenarioRunner, probe: &impl ClusterProbe) -> LogScan {
         match condition.subject {
             Subject::Mirror(_) => LogScan::of(condition, &probe.view(runner)),
-            _ => LogScan::of(condition, &probe.view(&runner.validated_against_logs(probe))),
+            Subject::Client(_) | Subject::Group(_) => {
+                LogScan::of(condition, &probe.view(&runner.validated_against_logs(probe)))
+            }
+            _ => {
+                let mut ended = runner.validated_against_logs(probe);
+                ended.for_each_cluster(|runner| runner.report_missed_messages(probe));
+                LogScan::of(condition, &probe.view(&ended))
+            }
         }
     }
 
