@@ -99,7 +99,17 @@ fn a_group_may_begin_at_the_end_of_the_log() {
     let mut scenario = skips_messages();
     scenario["clients"]["reader"]["consumer"]["config"] = json!({});
     scenario["finally"] = json!({ "expect": { "group": "billing", "missed": 10 } });
-    run(scenario).assert(0, &["10 missed"]);
+    run(scenario.clone()).assert(0, &["10 missed"]);
+
+    // It has not begun when one of several members dies, but it has when the last one does.
+    scenario["clients"]["spare"] = scenario["clients"]["reader"].clone();
+    for (killed, code) in [(json!(["spare"]), 0), (json!(["spare", "reader"]), 3)] {
+        scenario["steps"] = json!([
+            { "start": ["reader", "spare"] }, { "kill": killed }, { "start": "shop" }, { "wait": "2s" },
+            { "start": killed }, { "wait": "5s" },
+        ]);
+        run(scenario.clone()).assert(code, &["10 missed"]);
+    }
 }
 
 #[test]
@@ -164,8 +174,14 @@ fn restoring_loses_nothing_that_the_last_leader_has() {
     );
     scenario["cluster"] = json!({ "brokers": 2 });
     scenario["topics"][0] = json!({ "name": "orders", "assignment": [[1, 2]], "config": { "unclean.leader.election.enable": true } });
+
+    // broker-2 is stale for one topic, and has the only copy of another.
+    scenario["topics"].as_array_mut().unwrap().push(json!({ "name": "logs", "assignment": [[2]] }));
+    scenario["clients"]["logger"] = json!({ "producer": { "topic": "logs", "count": 5 } });
+    scenario["steps"].as_array_mut().unwrap().insert(0, json!({ "wait": "1s" }));
+
     let project = Project::with(&[("it.json", scenario)]);
-    project.highwater("sweep it.json --seeds 1..4").assert(0, &["40 acknowledged, all present"]);
+    project.highwater("sweep it.json --seeds 1..4").assert(0, &["60 acknowledged, all present"]);
 }
 
 #[test]
@@ -202,7 +218,7 @@ fn a_plan_may_do_the_harm_that_its_scenario_requires() {
 #[ignore = "slow: cargo slow-tests"]
 fn chaos_passes_sound_clusters_and_fails_their_weakened_twins() {
     for (name, weakening, harm) in [
-        ("classic", r#"/clients/shop/producer/config={"enable.idempotence":false}"#, "duplicate"),
+        ("classic", r#"/clients/shop/producer/config={"enable.idempotence":false}"#, "nonmonotonic-send"),
         ("transactions", "/clients/billing/consumer/config/isolation.level=read_uncommitted", "G1a"),
         ("consumer-protocol", r#"/clients/shop/producer/config={"acks":1}"#, "lost-write"),
         ("two-groups", "/clients/billing/consumer/commit=before", "missed"),
@@ -215,4 +231,13 @@ fn chaos_passes_sound_clusters_and_fails_their_weakened_twins() {
         project.highwater("sweep it.json --seeds 1..100 -q").assert(0, &["100 runs passed"]);
         project.highwater(&format!("sweep it.json --seeds 1..100 -q --set {weakening}")).assert(3, &[harm]);
     }
+}
+
+#[test]
+fn deleting_its_topic_does_not_hide_the_duplicate_of_a_command() {
+    let mut scenario = command_writes_twice();
+    let delete =
+        json!({ "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic orders" });
+    scenario["steps"].as_array_mut().unwrap().push(delete);
+    run(scenario).assert(3, &["duplicate on orders-0"]);
 }

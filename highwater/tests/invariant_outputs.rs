@@ -177,3 +177,19 @@ fn a_sweep_of_the_library_fails_for_an_unreached_invariant() {
     assert!(!sweep.passed() && sweep.failed_seeds().is_empty());
     assert_eq!(sweep.unreached_invariants(), ["offline"]);
 }
+
+#[test]
+fn a_grace_neither_fails_an_idle_client_nor_outlasts_the_limit() {
+    let latency = json!({ "client": "shop", "latency": { "p99": "1s", "over": "1s" } });
+    let running = json!({ "node": "broker-2", "state": "running" });
+    for (always, grace, code) in [(latency, "2s", 0), (running, "48h", 7)] {
+        let scenario = json!({
+            "cluster": { "brokers": 2 },
+            "topics": [{ "name": "orders", "assignment": [[1]] }],
+            "clients": { "shop": { "producer": { "topic": "orders", "count": 5 } } },
+            "invariants": [{ "always": always, "grace": grace }],
+            "steps": [{ "wait": "5s" }, { "kill": "broker-2" }],
+        });
+        Project::with(&[("it.json", scenario)]).highwater("run it.json --seed 1 -q").assert(code, &[]);
+    }
+}

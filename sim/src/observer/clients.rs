@@ -164,11 +164,14 @@ impl Clients {
     ) {
         if event.ends_client() {
             self.count_processed_until(&mut judge.ledger, at);
-            if let Some(group) = self.processing.group_of(role.identity.index) {
-                judge.on_member_ended(group);
+            self.processing.set_running(role.identity.index, false);
+            if let Some(group) = self.processing.abandoned_group(role.identity.index) {
+                judge.on_last_member_ended(group);
             }
             self.processing.client_exited(role.identity.index);
             self.clients[role.identity.index].owned.clear();
+        } else if matches!(event, ProcEvent::Started { .. }) {
+            self.processing.set_running(role.identity.index, true);
         }
         match event {
             ProcEvent::Started { .. } => self.update_stats(role, |s| {

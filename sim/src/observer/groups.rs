@@ -50,6 +50,7 @@ pub struct Processed {
 #[derive(Clone, Debug, Default)]
 struct Worker {
     group: Option<Arc<str>>,
+    is_running: bool,
     processed: Processed,
     pending: VecDeque<PendingRecords>,
     /// The records that it has polled ahead of their processing. Those that it has processed since are not taken out.
@@ -104,8 +105,16 @@ impl Processing {
         self.workers.entry(client_index).or_default().group = group.map(Arc::from);
     }
 
-    pub(super) fn group_of(&self, client_index: usize) -> Option<&Arc<str>> {
-        self.workers.get(&client_index)?.group.as_ref()
+    pub(super) fn set_running(&mut self, client_index: usize, is_running: bool) {
+        if let Some(worker) = self.workers.get_mut(&client_index) {
+            worker.is_running = is_running;
+        }
+    }
+
+    /// Returns the group of a process, if none of that group's processes is running.
+    pub(super) fn abandoned_group(&self, client_index: usize) -> Option<&Arc<str>> {
+        let group = self.workers.get(&client_index)?.group.as_ref()?;
+        self.members(group).all(|member| !member.is_running).then_some(group)
     }
 
     pub fn group(&self, group: &str) -> Processed {

@@ -100,6 +100,7 @@ impl Checkers {
 
     /// Handles the end of a topic. A new topic of the same name may exist already.
     pub(super) fn on_topic_deleted(&mut self, topic: &Arc<str>, metadata_loss: Option<Exemption>) {
+        self.keep_duplicates_of_commands(|_| true);
         self.close_topic(topic, metadata_loss.as_ref());
 
         let partitions = self.replicas.partitions(topic);

@@ -13,7 +13,10 @@ pub(crate) fn prevents(
     trial: &RunReport,
 ) -> bool {
     let is_same = |a: &ViolationReport, b: &ViolationReport| (&a.name, &a.subject) == (&b.name, &b.subject);
-    let is_known = |found: &ViolationReport| original.violations.iter().any(|known| is_same(known, found));
+    // Offsets that go back with a loss are no precedent for messages that a retry reorders.
+    let is_known = |found: &ViolationReport| {
+        original.violations.iter().any(|known| is_same(known, found) && known.reason == found.reason)
+    };
     let after = progress(scenario, trial);
     let is_half = |(key, before): (&String, &(u64, u64))| {
         after.get(key).is_some_and(|after| 2 * after.0 >= before.0 && 2 * after.1 >= before.1)

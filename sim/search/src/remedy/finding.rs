@@ -26,10 +26,19 @@ pub fn candidates(scenario: &Scenario, finding: &Finding) -> Vec<Remedy> {
     let rule = |exemption| rule(scenario, topic, exemption);
     let mut rules = Vec::from_iter(rule(exemption));
     match (exemption, finding.violation.checker) {
-        (AcksZero | AcksOne, _) => rules.push((
-            [AcksOne, WipedDisk].into_iter().filter_map(rule).flat_map(|(changes, _)| changes).collect(),
-            "acks=all waits for every replica in the ISR, and min.insync.replicas=2 requires at least two of them",
-        )),
+        (AcksZero | AcksOne, _) => {
+            let changes = |kinds: &[ExemptionKind]| {
+                kinds.iter().copied().filter_map(rule).flat_map(|(changes, _)| changes).collect()
+            };
+            rules.push((
+                changes(&[AcksOne, WipedDisk]),
+                "acks=all waits for every replica in the ISR, and min.insync.replicas=2 requires at least two of them",
+            ));
+            rules.push((
+                changes(&[NotIdempotent]),
+                "acks=all waits for every replica in the ISR, and enable.idempotence=true keeps retries in order",
+            ));
+        }
         (NotIdempotent, Checker::NonmonotonicSend) => {
             let text = "with one request in flight, no batch can overtake a batch that is sent again";
             rules.extend(rule(LastBatchOnly).map(|(changes, _)| (changes, text)));

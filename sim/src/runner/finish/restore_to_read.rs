@@ -18,6 +18,8 @@ pub(super) struct Unreadable {
     leader_epoch: i32,
     /// If it has no leader: the name of a broker whose disk has the whole log of the last one.
     heir: Option<String>,
+    /// The names of its other replicas.
+    rivals: Vec<String>,
 }
 
 impl ScenarioRunner {
@@ -42,7 +44,7 @@ impl ScenarioRunner {
         let partition = checkers.partition_of(at);
         let (topic, index) = (&*partition.topic, partition.partition);
         let key = (topic.to_owned(), index);
-        let leader_epoch = self.observer.cluster.partitions.get(&key)?.leader_epoch;
+        let state = self.observer.cluster.partitions.get(&key)?;
 
         let is_offline = !probe.has_running_leader(self, topic, index);
         if !is_offline
@@ -52,13 +54,15 @@ impl ScenarioRunner {
             return None;
         }
 
-        let copy = checkers.intact_copy(topic, index).filter(|_| is_offline);
-        let heir = copy.and_then(|(id, _)| self.scenario.cluster.nodes.iter().find(|node| node.id == id));
+        let heir = checkers.intact_copy(topic, index).filter(|_| is_offline).map(|(id, _)| id);
+        let name =
+            |id: i32| Some(self.scenario.cluster.nodes.iter().find(|node| node.id == id)?.name.clone());
         Some(Unreadable {
             cluster: self.selected(),
             key,
-            leader_epoch,
-            heir: heir.map(|node| node.name.clone()),
+            leader_epoch: state.leader_epoch,
+            heir: heir.and_then(name),
+            rivals: state.replicas.iter().copied().filter(|id| Some(*id) != heir).filter_map(name).collect(),
         })
     }
 
@@ -75,24 +79,43 @@ impl ScenarioRunner {
         }
 
         // A stale replica that came up first could win an unclean election, and lose what the steps have not lost.
-        let is_heir = |name: &String| unreadable.iter().any(|it| it.heir.as_ref() == Some(name));
-        self.restore_nodes(env, |node| node.controller || is_heir(&node.name)).await?;
-        let deadline = env.now() + Nanos(self.scenario.finally.catch_up_time().0);
-        for Unreadable { cluster, key, leader_epoch, .. } in unreadable.iter().filter(|it| it.heir.is_some())
-        {
-            self.select(*cluster);
-            self.advance(env, deadline, &ConditionInputs::metadata(), |runner, probe| {
-                let state = runner.observer.cluster.partitions.get(key);
-                state.is_none_or(|it| {
-                    it.leader_epoch > *leader_epoch && probe.has_running_leader(runner, &key.0, key.1)
-                })
-            })?;
+        let mut waiting: Vec<&Unreadable> = unreadable.iter().filter(|it| it.heir.is_some()).collect();
+        while !waiting.is_empty() {
+            let is_harmless = |it: &&Unreadable| {
+                waiting.iter().flat_map(|other| &other.rivals).all(|rival| it.heir.as_ref() != Some(rival))
+            };
+            let (first, later): (Vec<_>, Vec<_>) = waiting.iter().copied().partition(is_harmless);
+            // If each heir is another's rival, no order is safer than any other.
+            let (first, later) = if first.is_empty() { (later, first) } else { (first, later) };
+            self.start_heirs(env, &first).await?;
+            waiting = later;
         }
 
         self.restore_cluster(env).await?;
         for id in self.cluster_ids() {
             self.select(id);
             self.await_rest(env).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts the controllers and the heirs of these partitions, and gives the heirs time to take over.
+    async fn start_heirs<E: Environment>(
+        &mut self,
+        env: &mut E,
+        partitions: &[&Unreadable],
+    ) -> Result<(), RunFailure> {
+        let is_heir = |name: &String| partitions.iter().any(|it| it.heir.as_ref() == Some(name));
+        self.restore_nodes(env, |node| node.controller || is_heir(&node.name)).await?;
+
+        let deadline = env.now() + Nanos(self.scenario.finally.catch_up_time().0);
+        for Unreadable { cluster, key, leader_epoch, .. } in partitions {
+            self.select(*cluster);
+            self.advance(env, deadline, &ConditionInputs::metadata(), |runner, probe| {
+                runner.observer.cluster.partitions.get(key).is_none_or(|state| {
+                    state.leader_epoch > *leader_epoch && probe.has_running_leader(runner, &key.0, key.1)
+                })
+            })?;
         }
         Ok(())
     }

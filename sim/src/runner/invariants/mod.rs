@@ -133,6 +133,13 @@ impl ScenarioRunner {
         self.invariants.closures.iter_mut().for_each(WatchedClosure::end);
         self.invariants.have_steps_ended = true;
 
+        // A grace that ends after the run's limit stays undecided.
+        let limit = self.observer.origin.0.saturating_add(self.time_limit.0);
+        self.for_each_invariant(
+            |it| it.undecided_until().is_some_and(|until| until >= limit),
+            |it, runner| it.examine(runner, env.probe(), Look::Last),
+        );
+
         let Some(until) = self.invariants.undecided_until() else { return Ok(()) };
         let text = "the steps have ended within the grace of an invariant, so the run goes on".to_owned();
         self.observer.add_entry(env.now(), "invariants", text, Tone::Bad);

@@ -244,6 +244,8 @@ impl WatchedInvariant {
     fn update_breaches(&mut self, now: u64) {
         let sought = self.sought();
         let grace = self.grace();
+        // A client's latency includes the messages that wait, so a client without a measurement is merely idle.
+        let counts_gaps = grace > 0 && !matches!(self.condition().subject, scenario::Subject::Client(_));
         let mut ended = std::mem::take(&mut self.breaches);
         // A breach counts up to the last moment at which it was seen.
         if let Some((_, member)) = self.deadline.take() {
@@ -251,7 +253,7 @@ impl WatchedInvariant {
         }
 
         for (member, truth) in self.watch.members() {
-            let is_in_breach = *truth == sought || *truth == Truth::Unmeasured && grace > 0;
+            let is_in_breach = *truth == sought || *truth == Truth::Unmeasured && counts_gaps;
             let since = ended.remove(member).or((self.attention != Attention::Overtime).then_some(now));
             let Some(since) = since.filter(|_| is_in_breach) else { continue };
 

@@ -40,7 +40,7 @@ impl PartitionView<'_> {
             .or_else(|| self.corrupt_on_leader(offset))
     }
 
-    /// Exempts the second copy of a batch that a program's idempotent producer first `sent` at that time.
+    /// Exempts the second copy of a batch that the idempotent producer of a program or a command first `sent` at that time.
     pub(in crate::suite) fn batch_written_again(self, producer_id: i64, sent: SimTime) -> Option<Exemption> {
         let refused = self.checkers.resends.unrecognized_batch((self.index()?, producer_id), sent);
         (refused.cloned())

@@ -34,6 +34,8 @@ struct Batch {
     epoch: i32,
     /// -1 without idempotence.
     producer_id: i64,
+    /// The time at which the command was given its first record.
+    sent: SimTime,
 }
 
 impl Checkers {
@@ -44,7 +46,7 @@ impl Checkers {
         ack: Ack,
         records: &[SubmittedMessage],
     ) {
-        let Some(number) = records.first().map(|record| record.number) else { return };
+        let Some(&SubmittedMessage { number, at: sent }) = records.first() else { return };
         let newest = self.commands.newest.get_or_default((command, at));
         let overtaken_at = (number < newest.0 && ack.base_offset > newest.1).then_some(newest.1);
         *newest = (number, ack.base_offset).max(*newest);
@@ -53,7 +55,7 @@ impl Checkers {
         }
 
         // Real nodes do not show their batches.
-        let Some(batch) = self.batch_in_log(command, at, ack) else { return };
+        let Some(batch) = self.batch_in_log(command, at, ack, SimTime(sent.0)) else { return };
         if let Some(other) = overtaken_at {
             let problem = format!("although it was sent before the record at offset {other}");
             self.keep_finding(Checker::NonmonotonicSend, &batch, &problem, 1);
@@ -64,16 +66,21 @@ impl Checkers {
     }
 
     pub(super) fn report_retries_of_commands(&mut self, now: SimTime) {
-        self.keep_duplicates_of_commands(None);
+        self.keep_duplicates_of_commands(|_| true);
         for (violation, exemption, count) in std::mem::take(&mut self.commands.found) {
             self.add_occurrences(now, violation, exemption, count, std::iter::empty());
         }
     }
 
-    /// Keeps the retried batches that the leader has more than once, in one partition or in all.
-    pub(super) fn keep_duplicates_of_commands(&mut self, only: Option<PartitionIndex>) {
+    /// Keeps the retried batches that the leader of a selected partition has more than once.
+    pub fn keep_duplicates_of_commands(&mut self, selects: impl Fn(PartitionIndex) -> bool) {
         for batch in std::mem::take(&mut self.commands.retried) {
-            let model = self.model(batch.at).filter(|_| only.is_none_or(|at| at == batch.at));
+            let model = self.model(batch.at);
+            if model.is_none_or(|it| batch.offsets.end <= it.log_start) {
+                continue;
+            }
+
+            let model = model.filter(|_| selects(batch.at));
             let copies =
                 model.iter().flat_map(|it| it.copies_of_batch(&batch.offsets, batch.epoch, i64::MAX));
             // The same line can be sent twice in one millisecond, but then each copy has its own acknowledgement.
@@ -94,12 +101,12 @@ impl Checkers {
         }
     }
 
-    fn batch_in_log(&self, command: ProcId, at: PartitionIndex, ack: Ack) -> Option<Batch> {
+    fn batch_in_log(&self, command: ProcId, at: PartitionIndex, ack: Ack, sent: SimTime) -> Option<Batch> {
         let model = self.model(at)?;
         let epoch = epoch_at(&model.leader_log.epochs, ack.base_offset)?;
         let offsets = ack.base_offset..ack.base_offset + ack.count as i64;
         let producer_id = model.producer_of_batch(&offsets, epoch)?;
-        Some(Batch { command, at, offsets, epoch, producer_id })
+        Some(Batch { command, at, offsets, epoch, producer_id, sent })
     }
 
     fn keep_finding(&mut self, checker: Checker, batch: &Batch, problem: &str, count: u64) {
@@ -113,7 +120,7 @@ impl Checkers {
             ..0 => Some(
                 ExemptionKind::NotIdempotent.because(format!("{command} sent it again without idempotence.")),
             ),
-            producer_id => self.view(&topic, partition).batch_written_again(producer_id, SimTime::ZERO),
+            producer_id => self.view(&topic, partition).batch_written_again(producer_id, batch.sent),
         };
         let violation = Observation::at(checker, offset, text).on_partition(&topic, partition);
         self.commands.found.push((violation, exemption, count));

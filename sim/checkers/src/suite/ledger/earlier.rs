@@ -156,7 +156,10 @@ impl Checkers {
 
     /// Keeps the duplicates from retries of which retention is about to remove a copy.
     pub(super) fn keep_duplicates_below(&mut self, at: PartitionIndex, offset: i64) {
-        self.keep_duplicates_of_commands(Some(at));
+        if self.model(at).is_some_and(|model| model.log_start < offset) {
+            self.keep_duplicates_of_commands(|other| other == at);
+        }
+
         let model = self.model(at).filter(|model| model.log_start < offset);
         let Some((model, book)) = model.zip(self.ledger.book(at)) else { return };
         let mut found = Vec::new();

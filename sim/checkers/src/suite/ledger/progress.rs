@@ -95,12 +95,12 @@ impl Checkers {
         books.any(|book| book.readers.get(group).is_some() || book.topic.committed.contains_key(group))
     }
 
-    /// Handles the end of a member. A group that has no position yet has begun to read by now, or else this would pass:
+    /// Handles the end of a group's last running member. A group that has no position yet has begun to read by now, or else this would pass:
     ///
     /// 1. The only member joins, and is killed before the first rebalance ends.
     /// 2. Messages are sent while it is down.
     /// 3. It returns, and starts at the end of the log.
-    pub fn on_member_ended(&mut self, group: &Arc<str>) {
+    pub fn on_last_member_ended(&mut self, group: &Arc<str>) {
         if self.has_progress(group) || self.ledger.interrupted_starts.contains_key(group) {
             return;
         }
