@@ -1,5 +1,6 @@
 //! Runs one scenario with many seeds.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -21,6 +22,7 @@ pub struct Sweep {
     failed_seeds: Vec<u64>,
     first_failure: Option<Report>,
     unreached_invariants: Vec<String>,
+    faults_without_effect: Vec<String>,
 }
 
 impl Sweep {
@@ -33,6 +35,7 @@ impl Sweep {
         // Seeds above an error are skipped: a function that blocks costs each of them seconds and a thread.
         let lowest_error = AtomicU64::new(u64::MAX);
         let invariants = Mutex::new(InvariantTotals::default());
+        let has_had_effect = Mutex::new(BTreeMap::<String, bool>::new());
         let failure = |seed| {
             if seed > lowest_error.load(Ordering::Relaxed) {
                 return None;
@@ -47,6 +50,11 @@ impl Sweep {
 
             let summaries = Vec::from_iter(report.invariants.iter().map(InvariantSummary::of));
             invariants.lock().expect("adding a run does not panic").add((seed, 0), &summaries);
+            for fault in &report.scope.fault_steps {
+                let name = format!("{} in step {}", fault.verb, fault.step);
+                *has_had_effect.lock().expect("adding a run does not panic").entry(name).or_default() |=
+                    fault.applied;
+            }
             (report.verdict != reports::Verdict::Pass).then_some(Ok(seed))
         };
         let failures: Vec<Result<u64, Error>> =
@@ -57,7 +65,9 @@ impl Sweep {
 
         let invariants = invariants.into_inner().expect("adding a run does not panic");
         let unreached_invariants = invariants.unreached().map(|tally| tally.name.clone()).collect();
-        Ok(Sweep { runs, failed_seeds, first_failure, unreached_invariants })
+        let faults = has_had_effect.into_inner().expect("adding a run does not panic").into_iter();
+        let faults_without_effect = faults.filter(|(_, applied)| !applied).map(|(name, _)| name).collect();
+        Ok(Sweep { runs, failed_seeds, first_failure, unreached_invariants, faults_without_effect })
     }
 
     /// Returns the number of runs.
@@ -65,9 +75,16 @@ impl Sweep {
         self.runs
     }
 
-    /// Returns true if every run passed, and each `sometimes` invariant was reached in some run.
+    /// Returns true if every run passed, and some run has reached each `sometimes` invariant and applied each fault.
     pub fn passed(&self) -> bool {
-        self.failed_seeds.is_empty() && self.unreached_invariants.is_empty()
+        self.failed_seeds.is_empty()
+            && self.unreached_invariants.is_empty()
+            && self.faults_without_effect.is_empty()
+    }
+
+    /// Returns the faults that took effect in no run, such as `cut in step 2`.
+    pub fn faults_without_effect(&self) -> &[String] {
+        &self.faults_without_effect
     }
 
     /// Returns the names of the `sometimes` invariants that no run has reached.
@@ -92,6 +109,8 @@ impl Sweep {
         let Some(report) = &self.first_failure else {
             let unreached = &self.unreached_invariants;
             assert!(unreached.is_empty(), "none of {} runs reached the invariants {unreached:?}", self.runs);
+            let idle = &self.faults_without_effect;
+            assert!(idle.is_empty(), "the faults {idle:?} had no effect in any of {} runs", self.runs);
             return;
         };
 

@@ -193,3 +193,15 @@ fn a_grace_neither_fails_an_idle_client_nor_outlasts_the_limit() {
         Project::with(&[("it.json", scenario)]).highwater("run it.json --seed 1 -q").assert(code, &[]);
     }
 }
+
+#[test]
+fn a_fault_without_effect_keeps_a_sweep_from_passing_unless_it_is_optional() {
+    let with = |steps: Value| json!({ "cluster": { "brokers": 1 }, "steps": steps });
+    let twice = with(json!([{ "kill": "broker-1" }, { "pause": "broker-1" }, { "wait": "1s" }]));
+    let sweep = Scenario::from_json(&twice.to_string()).unwrap().sweep(1..=2).unwrap();
+    assert_eq!((sweep.passed(), sweep.faults_without_effect()), (false, &["pause in step 1".to_owned()][..]));
+
+    let intercept = json!({ "intercept": { "api": "JoinGroup", "do": "drop_request", "optional": true } });
+    let project = Project::with(&[("it.json", with(json!([intercept, { "wait": "1s" }])))]);
+    project.highwater("sweep it.json --seeds 1..2").assert(0, &["0 of 2 faults applied"]);
+}

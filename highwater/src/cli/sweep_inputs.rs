@@ -91,6 +91,8 @@ fn scenarios_in(folder: &Path, skipped: &mut Vec<Skipped>) -> std::io::Result<Ve
         } else if path.is_dir() {
             // A link is not followed, since it may lead in a circle.
             skipped.push(Skipped { path, reason: "is a link to a folder", hides_scenario: false });
+        } else if may_be_scenario(&path) && is_backup(&path) {
+            skipped.push(Skipped { path, reason: "is a backup", hides_scenario: false });
         } else if may_be_scenario(&path) {
             found.push(path);
         } else if has_json_name(&path) {
@@ -104,7 +106,7 @@ fn may_be_scenario(path: &Path) -> bool {
     // Source code that begins with a comment can look like a scenario with a syntax error.
     let is_json = || {
         let text = text::read_bytes(path).ok().and_then(|bytes| text::decode(bytes).ok());
-        text.is_some_and(|text| tree::parse(&text).is_ok())
+        text.is_some_and(|text| text.trim_start().starts_with('{') || tree::parse(&text).is_ok())
     };
     match FileKind::of_path(path) {
         FileKind::Scenario => has_json_name(path) || is_json(),
@@ -113,6 +115,12 @@ fn may_be_scenario(path: &Path) -> bool {
         FileKind::Unknown => has_json_name(path),
         _ => false,
     }
+}
+
+/// Returns true for the copies that editors and Git leave beside a file.
+fn is_backup(path: &Path) -> bool {
+    let name = path.as_os_str().as_encoded_bytes();
+    ["~", ".bak", ".orig"].iter().any(|suffix| name.ends_with(suffix.as_bytes()))
 }
 
 fn has_json_name(path: &Path) -> bool {

@@ -58,7 +58,8 @@ impl ScenarioRunner {
         let mut steps: Vec<FaultStep> = Vec::new();
         for planned in self.plan.iter() {
             let applied = scope.applied_steps.contains(&planned.label);
-            if !applied && !unapplied.contains(&planned.label) {
+            let is_optional = matches!(&planned.step.verb, Verb::Intercept(intercept) if intercept.optional);
+            if is_optional || !applied && !unapplied.contains(&planned.label) {
                 continue;
             }
 
