@@ -126,16 +126,17 @@ fn a_record_replays_and_an_altered_one_is_refused() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_record_of_another_build_gets_the_verdict_of_the_new_run() {
-    for commit in ["59ac24d", "c284c01"] {
+    // The first requires `precommitted-read` of a consumer that reads aborted records, which is `G1a`.
+    for (commit, code, verdict) in [("59ac24d", 3, "VIOLATION"), ("c284c01", 0, "PASS")] {
         let output =
             highwater(&["replay", &format!("{}/tests/records/{commit}.rec", env!("CARGO_MANIFEST_DIR"))]);
         let (page, notes) = (stdout(&output), stderr(&output));
-        assert_eq!(output.status.code(), Some(0), "{commit}: {page}{notes}");
+        assert_eq!(output.status.code(), Some(code), "{commit}: {page}{notes}");
         assert!(
             notes.contains("Another build wrote this record") && notes.contains("highwater 0.1.0\n"),
             "{notes}"
         );
-        assert!(page.contains("PASS") && !page.contains("NOT DETERMINISTIC"), "{page}");
+        assert!(page.contains(verdict) && !page.contains("NOT DETERMINISTIC"), "{page}");
     }
 }
 

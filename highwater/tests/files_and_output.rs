@@ -207,7 +207,9 @@ fn a_failed_write_to_stdout_is_an_error() {
             .spawn()
             .unwrap();
         drop(child.stdout.take());
-        assert_eq!(child.wait().unwrap().code(), Some(0), "{args:?}");
+        // A sweep stops when the reader of its lines has left, perhaps before its last run.
+        let code = child.wait().unwrap().code();
+        assert!(code == Some(0) || code == Some(7) && args.contains(&"--jsonl"), "{args:?}: {code:?}");
     }
 }
 

@@ -207,7 +207,12 @@ fn a_step_sees_missed_messages_and_a_misspelled_group_fails() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_plan_may_do_the_harm_that_its_scenario_requires() {
-    let project = Project::with(&[("it.json", declaring(writes_twice(), json!({ "has": ["duplicate"] })))]);
+    let mut scenario = declaring(writes_twice(), json!({ "has": ["duplicate"] }));
+    let producer = scenario["clients"]["shop"]["producer"].as_object_mut().unwrap();
+    producer.retain(|key, _| key != "count" && key != "start");
+    scenario["steps"] = json!([{ "wait": "2s" }]);
+
+    let project = Project::with(&[("it.json", scenario)]);
     project
         .highwater("sweep it.json --max-faults 1 --faults request_drop")
         .assert(0, &["no message is written twice does not survive"]);
@@ -229,7 +234,7 @@ fn chaos_passes_sound_clusters_and_fails_their_weakened_twins() {
         let project = Project::with(&[("it.json", scenario)]);
 
         project.highwater("sweep it.json --seeds 1..100 -q").assert(0, &["100 runs passed"]);
-        project.highwater(&format!("sweep it.json --seeds 1..100 -q --set {weakening}")).assert(3, &[harm]);
+        project.highwater(&format!("sweep it.json --seeds 1..100 --set {weakening}")).assert(3, &[harm]);
     }
 }
 

@@ -201,7 +201,7 @@ fn a_fault_without_effect_keeps_a_sweep_from_passing_unless_it_is_optional() {
     let sweep = Scenario::from_json(&twice.to_string()).unwrap().sweep(1..=2).unwrap();
     assert_eq!((sweep.passed(), sweep.faults_without_effect()), (false, &["pause in step 1".to_owned()][..]));
 
-    let intercept = json!({ "intercept": { "api": "JoinGroup", "do": "drop_request", "optional": true } });
+    let intercept = json!({ "intercept": { "api": "AlterPartition", "from": "broker-1", "do": "drop_request", "optional": true } });
     let project = Project::with(&[("it.json", with(json!([intercept, { "wait": "1s" }])))]);
     project.highwater("sweep it.json --seeds 1..2").assert(0, &["0 of 2 faults applied"]);
 }

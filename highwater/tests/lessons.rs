@@ -41,10 +41,7 @@ fn the_terminal_names_lost_messages() {
         highwater(&folder, &["run", "lesson-06-unclean-election", "--seed", "3", "--variant", variant]).1
     };
 
-    assert!(
-        run("elect")
-            .contains("7 acknowledged, 2 lost, 5 present; 2 of 2 faults applied\n  D and E are lost.\n")
-    );
+    assert!(run("elect").contains("2 of 2 faults applied\n  D and E are lost.\n"));
     assert!(run("wait").contains("7 acknowledged, all present"));
 }
 

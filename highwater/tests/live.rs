@@ -115,7 +115,7 @@ fn summary_after_loss(steps: &str) -> String {
     let text = text.replace("STEPS", steps).replace("SERVER", "--bootstrap-server broker-2:9092");
     let output = run(tempfile::tempdir().unwrap().path(), &text, &["--github"]);
     let page = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(0), "{page}{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(3), "{page}{}", String::from_utf8_lossy(&output.stderr));
     let notice = page.lines().find_map(|line| line.strip_prefix("::notice title=s::")).unwrap();
     notice.split(';').next().unwrap().to_owned()
 }

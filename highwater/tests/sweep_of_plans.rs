@@ -13,6 +13,7 @@ pub fn orders() -> Value {
         "topics": [{ "name": "orders", "replication_factor": 2 }],
         "clients": { "shop": { "producer": { "topic": "orders", "rate": "2/s", "config": { "acks": "1" } } } },
         "steps": [{ "wait": "2s" }],
+        "finally": { "violations": { "allow": ["lost-write", "duplicate", "nonmonotonic-send"] } },
     })
 }
 

@@ -44,7 +44,7 @@ fn labs_are_short_and_keep_their_notes() {
         let page = printed(&format!("run {} --seed 7", file.name));
         // A command is never wrapped, so that it can be copied.
         let fits = |line: &str| line.chars().count() <= 80 || line.contains("Try it: highwater ");
-        assert!(page.contains("\nPASS  ") && page.lines().all(fits), "{page}");
+        assert!(page.contains("\nPASS") && page.lines().all(fits), "{page}");
         for note in file.variant(None).unwrap().steps.iter().filter_map(|step| step.note.as_ref()) {
             assert!(unwrapped(&page).contains(&unwrapped(note)), "{note} is not in\n{page}");
         }

@@ -53,7 +53,7 @@ fn isolated_leader(mutants: &[&str], before: Value) -> Value {
 #[ignore = "slow: cargo slow-tests"]
 fn each_producer_gets_the_verdict_of_its_own_acks() {
     for (mutants, exit, expected) in [
-        (&[][..], 0, vec![json!("acks=1")]),
+        (&[][..], 3, vec![json!("acks=1")]),
         (&["ack-before-replication"], 3, vec![Value::Null, json!("acks=1")]),
     ] {
         let mut scenario = isolated_leader(mutants, json!([]));
@@ -115,7 +115,7 @@ fn the_cause_is_the_election_if_the_old_leader_kept_the_records() {
         ],
     });
     let (code, violations) = run("election", &scenario);
-    assert_eq!((code, reasons(&violations, "lost-write")), (0, vec![json!("unclean election")]));
+    assert_eq!((code, reasons(&violations, "lost-write")), (3, vec![json!("unclean election")]));
     let evidence = violations.last().unwrap()["evidence"].as_str().unwrap();
     assert!(evidence.contains("kafka-leader-election --election-type unclean"), "{evidence}");
 }
@@ -167,7 +167,7 @@ fn a_run_a_sweep_and_the_library_say_the_same_about_what_they_cover() {
     let (summary, ledger) = (report.summary(), report.ledger());
     assert!(ledger.lost > 0 && ledger.lost + ledger.present == ledger.acknowledged, "{ledger:?}");
     let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
-    assert!(page.contains(&format!("PASS {summary}")), "{page}");
+    assert!(page.contains(&format!("PASS, with the loss that the scenario expects: {summary}")), "{page}");
     let sweep: Value =
         serde_json::from_slice(&highwater(&["sweep", "acks-1-loses", "--seeds", "7..7", "--json"]).stdout)
             .unwrap();
@@ -225,7 +225,7 @@ fn two_sessions_that_expire_in_turn_fail_only_a_given_deadline() {
         "topics": [{ "name": "orders", "replication_factor": 3 }],
         "clients": {
             "shop": { "producer": { "topic": "orders" } },
-            "reader": { "consumer": { "topics": ["orders"], "group": "billing" } },
+            "reader": { "consumer": { "topics": ["orders"], "group": "billing", "config": { "auto.offset.reset": "earliest" } } },
         },
         "steps": [{ "repeat": { "times": 2, "steps": restart } }],
         "finally": { "restore": true },

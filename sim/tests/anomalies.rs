@@ -195,7 +195,8 @@ fn explanation_gaps(name: &str) -> Vec<String> {
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).unwrap();
     let Outcome { report, .. } = outcome;
     let mut missing = Vec::new();
-    for violation in &report.violations {
+    // A group misses messages by its position, and not by an event in the life of one record.
+    for violation in report.violations.iter().filter(|it| it.name != "missed") {
         let what = format!("{name}: {} on {}", violation.name, violation.subject);
         let explanation = violation.analysis.as_ref().unwrap_or_else(|| panic!("{what} is not explained"));
         // The checker's own row is always present.

@@ -105,7 +105,8 @@ fn a_duplicate_is_not_blamed_on_a_later_kill() {
     let steps = json!([{ "wait": "2s" }, { "intercept": { "api": "Produce", "do": "drop_response" } },
         { "wait": "5s" }, { "kill": "broker-3" }, { "wait": "1s" }]);
     let config = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
-    let (_, story) = run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), config, steps), 1).unwrap();
+    let document = shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), config, steps);
+    let (_, story) = run(&crate::harm::allowed(&document), 1).unwrap();
     let told = chains(&story, "Why this violation?");
     // The kill makes requests time out, and their retries reorder later messages.
     assert_eq!(told[0], "nonmonotonic-send on t-0 < kill broker-3");

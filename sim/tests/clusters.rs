@@ -121,7 +121,8 @@ fn sends_and_reads_of_a_moved_client_belong_to_the_cluster_that_they_went_to() {
         (report.clients["shop"].acked, report.clients["billing"].processed),
         (first + second, first + second)
     );
-    assert_eq!(report.warnings, [] as [&str; 0]);
+    let [warning] = &report.warnings[..] else { panic!("{:?}", report.warnings) };
+    assert!(warning.contains("topic dc1.orders does not exist"), "{warning}");
     let edn = outcome.edn.unwrap();
     assert!(edn.contains("; key 0: dc1/orders-0\n; key 1: dc2/orders-0\n"), "{edn}");
     assert!(edn.contains(&format!("[:send 1 [0 {first}]]")), "the numbers of messages continue in dc2");

@@ -223,7 +223,8 @@ fn error_after_an_append_doubles_a_message_without_idempotence() {
         ("NOT_ENOUGH_REPLICAS", false, false),
     ] {
         let report = inject("Produce", error, json!({ "enable.idempotence": idempotent }));
-        assert_passes(&report);
+        assert_eq!(report.verdict, if doubles { Verdict::Violation } else { Verdict::Pass }, "{error}");
+        assert!(report.violations.iter().all(|it| !it.guaranteed), "{error}");
         assert_eq!(report.violations.iter().any(|it| it.name == "duplicate"), doubles, "{error}");
     }
 }

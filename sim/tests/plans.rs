@@ -76,7 +76,7 @@ fn only_expectations_against_damage_outlive_their_steps() {
         "expect": [{ "client": "shop", "acked": 4, "lost": 0 }, { "partition": "orders-0", "leader": 2 }],
         "violations": { "has": ["lost-write"], "lacks": ["duplicate"] },
     });
-    let expected = json!({ "expect": [{ "client": "shop", "lost": 0 }], "violations": { "lacks": ["duplicate"] }, "restore": true });
+    let expected = json!({ "expect": [{ "client": "shop", "lost": 0 }], "violations": { "lacks": ["duplicate"], "allow": ["lost-write"] }, "restore": true });
     assert_eq!(file_without_faults(&document)["finally"], expected);
 }
 

@@ -230,10 +230,11 @@ impl Judgement {
         }
 
         // No draw has a mutant, so whatever it loses or repeats must have an exemption.
-        if report["verdict"] == "violation" {
-            let violations = report["violations"].as_array().unwrap().iter();
-            let broken = violations.filter(|it| it["promised"] == true).map(|it| it["name"].to_string());
-            judgement.errors.push(("verdict".to_owned(), broken.collect::<Vec<_>>().join(", ")));
+        let violations = report["violations"].as_array().unwrap().iter();
+        let broken =
+            Vec::from_iter(violations.filter(|it| it["promised"] == true).map(|it| it["name"].to_string()));
+        if !broken.is_empty() {
+            judgement.errors.push(("verdict".to_owned(), broken.join(", ")));
         }
 
         let violations = report["violations"].as_array().unwrap().iter();

@@ -15,7 +15,7 @@ fn run_with_stray_log(replicas: &[i32]) -> RunReport {
     document["topics"][0]["assignment"] = json!([replicas]);
 
     let has_stray = |report: &RunReport| report.timeline.iter().any(|entry| entry.text.contains("-stray"));
-    (1..=30).map(|seed| run_seed(&document, seed)).find(has_stray).unwrap()
+    (1..=30).map(|seed| run_seed(&crate::harm::allowed(&document), seed)).find(has_stray).unwrap()
 }
 
 #[test]

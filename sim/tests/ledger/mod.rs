@@ -107,7 +107,7 @@ fn endings() -> [Value; 4] {
 fn the_last_step_decides_only_on_messages_that_were_not_lost() {
     let lost = Balance { acknowledged: 75, lost: 35, ..Balance::default() };
     let expected = [
-        Balance { unchecked: [(Unchecked::NoLeader, 40)].into(), ..lost.clone() },
+        Balance { present: 40, ..lost.clone() },
         Balance { removed: [(Removal::Deletion, 40)].into(), ..lost.clone() },
         Balance { removed: [(Removal::Retention, 40)].into(), ..lost.clone() },
         Balance { lost: 75, ..lost.clone() },

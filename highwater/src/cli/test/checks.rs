@@ -28,6 +28,10 @@ impl Summary<'_> {
         let file = first_file(self).unwrap_or_else(|| name.clone());
         let mut suite = checks::suites(self.plan, &results.totals, &self.info, &file).remove(0);
         suite.name.clone_from(name);
+        // The totals leave out the runs whose findings are accepted, which may be all.
+        if results.accepted_runs > 0 && results.totals.runs == 0 && self.info.planned == 0 {
+            suite.checks = vec![Check::held(name)];
+        }
 
         // A test that has ended early may not have come to its faults.
         let has_passed = Verdict::of_checks(&suite.checks) == Verdict::Pass;

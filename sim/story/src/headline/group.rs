@@ -43,6 +43,8 @@ impl<'a> Readers<'a> {
                 .findings
                 .iter()
                 .filter(|it| it.cluster == *cluster && it.explanation.contains(&named))
+                // The group's own headlines tell of missed messages, and say how it came to that.
+                .filter(|it| it.checker() != Some(scenario::Checker::Missed))
                 .collect(),
         }
     }
