@@ -95,7 +95,8 @@ test("acks=all is one click: two runs stand side by side, with a sentence on the
   const acks = page.getByRole("group", { name: "acks", exact: true });
   await acks.getByRole("button", { name: "all" }).press("Enter");
   await page.getByText(/^Now no acknowledged message is lost \(before: 500\)/).waitFor();
-  await button(page, /^They part at 5\.00\d s$/).waitFor();
+  // acks=all also turns idempotence on, so the first message waits for a producer id.
+  await button(page, /^They part at 0\.01\d s$/).waitFor();
   await page.getByRole("region", { name: "The run before" }).getByText("Before: acks=1").waitFor();
   await page.getByRole("region", { name: "The new run" }).getByText("Now: acks=all").waitFor();
   assert.equal(await button(page, "acks-all").count(), 1);

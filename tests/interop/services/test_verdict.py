@@ -163,8 +163,9 @@ def test_lost_offsets_excuse_one_more_row_and_not_two(highwater: Highwater, tmp_
     ]
     delivery = {"to": ROWS, "guarantee": "exactly_once"}
 
-    code, counts, _ = run(highwater, tmp_path, "print(name, file=rows)", delivery, *lose_offsets)
-    assert code == 0
+    code, counts, report = run(highwater, tmp_path, "print(name, file=rows)", delivery, *lose_offsets)
+    assert code == 3
+    assert "duplicate-result on billing is allowed by Kafka (power loss without fsync)" in report
     assert counts["duplicates"] == 40
 
     handler = """
