@@ -180,6 +180,11 @@ fn restoring_loses_nothing_that_the_last_leader_has() {
     scenario["clients"]["logger"] = json!({ "producer": { "topic": "logs", "count": 5 } });
     scenario["steps"].as_array_mut().unwrap().insert(0, json!({ "wait": "1s" }));
 
+    let project = Project::with(&[("it.json", scenario.clone())]);
+    project.highwater("sweep it.json --seeds 1..4").assert(0, &["60 acknowledged, all present"]);
+
+    // The stale replica is a controller too.
+    scenario["cluster"] = json!({ "brokers": 3, "controllers": "combined" });
     let project = Project::with(&[("it.json", scenario)]);
     project.highwater("sweep it.json --seeds 1..4").assert(0, &["60 acknowledged, all present"]);
 }

@@ -179,16 +179,24 @@ fn a_sweep_of_the_library_fails_for_an_unreached_invariant() {
 }
 
 #[test]
-fn a_grace_neither_fails_an_idle_client_nor_outlasts_the_limit() {
+fn a_grace_spares_an_idle_client_and_may_outlast_the_limit() {
     let latency = json!({ "client": "shop", "latency": { "p99": "1s", "over": "1s" } });
-    let running = json!({ "node": "broker-2", "state": "running" });
-    for (always, grace, code) in [(latency, "2s", 0), (running, "48h", 7)] {
+    let isr = json!({ "topic": "orders", "isr_size": 2 });
+    let (stop, wait) = (json!({ "stop": "broker-2" }), json!({ "wait": "4s" }));
+    for (always, grace, count, steps, code) in [
+        (&latency, "2s", 5, json!([wait, wait]), 0),
+        (&latency, "2s", 500, json!([{ "wait": "1s" }, stop, wait]), 3),
+        (&isr, "48h", 5, json!([wait, stop, { "start": "broker-2" }]), 0),
+        (&isr, "48h", 5, json!([wait, stop]), 7),
+    ] {
+        let config = json!({ "retries": 0, "enable.idempotence": false });
         let scenario = json!({
             "cluster": { "brokers": 2 },
-            "topics": [{ "name": "orders", "assignment": [[1]] }],
-            "clients": { "shop": { "producer": { "topic": "orders", "count": 5 } } },
+            "topics": [{ "name": "orders", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } }],
+            "clients": { "shop": { "producer": { "topic": "orders", "count": count, "config": config } } },
             "invariants": [{ "always": always, "grace": grace }],
-            "steps": [{ "wait": "5s" }, { "kill": "broker-2" }],
+            "steps": steps,
+            "limit": "20s",
         });
         Project::with(&[("it.json", scenario)]).highwater("run it.json --seed 1 -q").assert(code, &[]);
     }

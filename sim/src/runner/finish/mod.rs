@@ -152,7 +152,7 @@ impl ScenarioRunner {
         self.select(self.observer.cluster_of_programs());
         self.finish_programs(env, &feeders).await?;
         if restores && env.simulator().is_some() {
-            self.time_limit = self.scenario.recovery_limit;
+            self.time_limit = self.time_limit.max(self.scenario.recovery_limit);
         }
         for id in self.cluster_ids() {
             self.select(id);

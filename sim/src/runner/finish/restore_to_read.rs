@@ -18,7 +18,7 @@ pub(super) struct Unreadable {
     leader_epoch: i32,
     /// If it has no leader: the name of a broker whose disk has the whole log of the last one.
     heir: Option<String>,
-    /// The names of its other replicas.
+    /// The names of the replicas that lack a part of that log.
     rivals: Vec<String>,
 }
 
@@ -62,7 +62,13 @@ impl ScenarioRunner {
             key,
             leader_epoch: state.leader_epoch,
             heir: heir.and_then(name),
-            rivals: state.replicas.iter().copied().filter(|id| Some(*id) != heir).filter_map(name).collect(),
+            rivals: state
+                .replicas
+                .iter()
+                .copied()
+                .filter(|id| !checkers.has_intact_copy(*id, topic, index))
+                .filter_map(name)
+                .collect(),
         })
     }
 
@@ -75,7 +81,7 @@ impl ScenarioRunner {
         let text = "is restored, so that its messages can be checked".to_owned();
         self.observer.add_entry(env.now(), "cluster", text, Tone::Plain);
         if env.simulator().is_some() {
-            self.time_limit = self.scenario.recovery_limit;
+            self.time_limit = self.time_limit.max(self.scenario.recovery_limit);
         }
 
         // A stale replica that came up first could win an unclean election, and lose what the steps have not lost.
@@ -87,7 +93,7 @@ impl ScenarioRunner {
             let (first, later): (Vec<_>, Vec<_>) = waiting.iter().copied().partition(is_harmless);
             // If each heir is another's rival, no order is safer than any other.
             let (first, later) = if first.is_empty() { (later, first) } else { (first, later) };
-            self.start_heirs(env, &first).await?;
+            self.start_heirs(env, &first, &waiting).await?;
             waiting = later;
         }
 
@@ -99,14 +105,18 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Starts the controllers and the heirs of these partitions, and gives the heirs time to take over.
+    /// Starts the heirs of some partitions and gives them time to take over. Controllers start too, except those that
+    /// are also a stale replica of a `waiting` partition.
     async fn start_heirs<E: Environment>(
         &mut self,
         env: &mut E,
         partitions: &[&Unreadable],
+        waiting: &[&Unreadable],
     ) -> Result<(), RunFailure> {
         let is_heir = |name: &String| partitions.iter().any(|it| it.heir.as_ref() == Some(name));
-        self.restore_nodes(env, |node| node.controller || is_heir(&node.name)).await?;
+        let is_rival = |name: &String| waiting.iter().any(|it| it.rivals.contains(name));
+        self.restore_nodes(env, |node| is_heir(&node.name) || node.controller && !is_rival(&node.name))
+            .await?;
 
         let deadline = env.now() + Nanos(self.scenario.finally.catch_up_time().0);
         for Unreadable { cluster, key, leader_epoch, .. } in partitions {

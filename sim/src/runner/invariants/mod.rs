@@ -133,22 +133,27 @@ impl ScenarioRunner {
         self.invariants.closures.iter_mut().for_each(WatchedClosure::end);
         self.invariants.have_steps_ended = true;
 
-        // A grace that ends after the run's limit stays undecided.
-        let limit = self.observer.origin.0.saturating_add(self.time_limit.0);
-        self.for_each_invariant(
-            |it| it.undecided_until().is_some_and(|until| until >= limit),
-            |it, runner| it.examine(runner, env.probe(), Look::Last),
-        );
-
         let Some(until) = self.invariants.undecided_until() else { return Ok(()) };
         let text = "the steps have ended within the grace of an invariant, so the run goes on".to_owned();
         self.observer.add_entry(env.now(), "invariants", text, Tone::Bad);
 
-        // A breach may last exactly as long as its grace.
-        let deadline = SimTime(until.saturating_add(1));
+        // A breach may last exactly as long as its grace. The user has not planned for this time, so it is added to the
+        // run's limit, which it can at most double.
+        let began = env.now();
+        let deadline = SimTime(until.saturating_add(1).min(began.0.saturating_add(self.scenario.limit.0)));
+        let limit = self.time_limit;
+        self.time_limit.0 = limit.0.saturating_add(deadline.0.saturating_sub(began.0));
         let is_decided =
             |runner: &ScenarioRunner, _: &E::Probe| runner.invariants.undecided_until().is_none();
-        self.advance(env, deadline, &ConditionInputs::default(), is_decided).map(drop)
+        self.advance(env, deadline, &ConditionInputs::default(), is_decided)?;
+        self.time_limit.0 = limit.0.saturating_add(env.now().since(began).0);
+
+        // Healing the cluster must not decide what is still open.
+        self.for_each_invariant(
+            |it| it.undecided_until().is_some(),
+            |it, runner| it.examine(runner, env.probe(), Look::Last),
+        );
+        Ok(())
     }
 
     /// Ends the invariants that are not about what the logs contain, such as those on events.

@@ -41,6 +41,8 @@ pub(super) struct WatchedInvariant {
     gap_since: Option<u64>,
     unmeasured: u64,
     unmeasured_reason: Option<String>,
+    /// Of a client: the numbers of its acknowledged and its failed sends when the former was last seen to grow.
+    last_progress: (u64, u64),
 }
 
 /// How closely an invariant is watched.
@@ -77,6 +79,7 @@ impl WatchedInvariant {
             gap_since: None,
             unmeasured: 0,
             unmeasured_reason: None,
+            last_progress: (0, 0),
         }
     }
 
@@ -226,7 +229,8 @@ impl WatchedInvariant {
             return;
         }
 
-        self.update_breaches(now);
+        let counts_gaps = self.grace() > 0 && !self.is_about_idle_client(runner);
+        self.update_breaches(now, counts_gaps);
         if self.grace() == 0
             && let Some((_, member)) = self.deadline.clone().filter(|_| !self.is_broken())
         {
@@ -241,11 +245,21 @@ impl WatchedInvariant {
         self.stated.grace.map_or(0, |grace| grace.0)
     }
 
-    fn update_breaches(&mut self, now: u64) {
+    /// Returns true if a time without a measurement only means that the client has nothing to send. Its latency includes
+    /// the messages that wait, but not those that fail.
+    fn is_about_idle_client(&mut self, runner: &ScenarioRunner) -> bool {
+        let scenario::Subject::Client(name) = &self.watch.condition.subject else { return false };
+        let Some(stats) = runner.observer.stats(name) else { return true };
+        let failed = stats.failed + stats.indefinite;
+        if stats.acked > self.last_progress.0 {
+            self.last_progress = (stats.acked, failed);
+        }
+        failed == self.last_progress.1
+    }
+
+    fn update_breaches(&mut self, now: u64, counts_gaps: bool) {
         let sought = self.sought();
         let grace = self.grace();
-        // A client's latency includes the messages that wait, so a client without a measurement is merely idle.
-        let counts_gaps = grace > 0 && !matches!(self.condition().subject, scenario::Subject::Client(_));
         let mut ended = std::mem::take(&mut self.breaches);
         // A breach counts up to the last moment at which it was seen.
         if let Some((_, member)) = self.deadline.take() {

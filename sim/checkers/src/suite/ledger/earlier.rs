@@ -94,16 +94,20 @@ impl Checkers {
     pub fn intact_copy(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
         let model = self.replicas.partitions(topic).get(partition as usize)?;
         let assigned = &model.state.as_ref()?.replicas;
-        let is_intact = |broker: &i32| {
-            let flip = model.evidence.as_ref().and_then(|it| it.copies.fault(*broker, FaultKind::Flipped));
-            let replica = model.replicas.get(broker).filter(|it| it.fault.is_none() && !it.readded);
-            replica.is_some_and(|replica| replica.log_end == model.leader_log.end)
-                && model.held_by(*broker) == model.leader_log.end
-                && assigned.contains(broker)
-                && flip.is_none()
-        };
-        let broker = [model.newest()?.1].iter().chain(assigned).copied().find(is_intact)?;
+        let mut candidates = [model.newest()?.1].into_iter().chain(assigned.iter().copied());
+        let broker = candidates.find(|broker| self.has_intact_copy(*broker, topic, partition))?;
         Some((broker, self.log_start(broker, &TopicPartition::new(topic, partition))))
+    }
+
+    /// Returns whether a replica's disk has exactly the newest leader's log.
+    pub fn has_intact_copy(&self, broker: i32, topic: &str, partition: i32) -> bool {
+        let Some(model) = self.replicas.partitions(topic).get(partition as usize) else { return false };
+        let flip = model.evidence.as_ref().and_then(|it| it.copies.fault(broker, FaultKind::Flipped));
+        let replica = model.replicas.get(&broker).filter(|it| it.fault.is_none() && !it.readded);
+        replica.is_some_and(|replica| replica.log_end == model.leader_log.end)
+            && model.held_by(broker) == model.leader_log.end
+            && model.state.as_ref().is_some_and(|state| state.replicas.contains(&broker))
+            && flip.is_none()
     }
 
     /// Returns the offset from which the transaction indexes of an intact copy must be complete. Recovery and the cleaner
