@@ -233,7 +233,7 @@ fn chaos_passes_sound_clusters_and_fails_their_weakened_twins() {
         ("consumer-protocol", r#"/clients/shop/producer/config={"acks":1}"#, "lost-write"),
         ("two-groups", "/clients/billing/consumer/commit=before", "missed"),
     ] {
-        let text = crate::docs::read(&format!("scenarios/chaos/sound-{name}.json"));
+        let text = crate::docs::read(format!("scenarios/chaos/sound-{name}.json"));
         let mut scenario: Value = serde_json::from_str(&text).unwrap();
         scenario.as_object_mut().unwrap().remove("finally");
         let project = Project::with(&[("it.json", scenario)]);

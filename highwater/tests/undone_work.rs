@@ -136,6 +136,7 @@ fn project() -> Project {
 }
 
 /// Sends ^C once the command is ready for it. Before that, the signal would end it without any report.
+#[expect(clippy::disallowed_methods, reason = "it polls a real process")]
 fn interrupt(child: &Child) {
     const SIGINT_BIT: u64 = 1 << 1;
     let is_ready = || {
