@@ -20,6 +20,8 @@ pub struct ClientStats {
     pub failed: u64,
     /// Messages that failed but may be in a log.
     pub indefinite: u64,
+    /// The sum of `failed` and `indefinite` at the time of the last acknowledgement.
+    pub failed_before_last_ack: u64,
     /// Messages of aborted transactions, without those that had failed.
     pub aborted_messages: u64,
     pub received: u64,
@@ -105,6 +107,7 @@ impl ClientStats {
     #[inline]
     pub fn ack(&mut self, at: u64, count: u64) {
         self.acked += count;
+        self.failed_before_last_ack = self.failed + self.indefinite;
         self.acks.add(at, count, self.longest_window);
     }
 

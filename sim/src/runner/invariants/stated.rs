@@ -41,8 +41,6 @@ pub(super) struct WatchedInvariant {
     gap_since: Option<u64>,
     unmeasured: u64,
     unmeasured_reason: Option<String>,
-    /// Of a client: the numbers of its acknowledged and its failed sends when the former was last seen to grow.
-    last_progress: (u64, u64),
 }
 
 /// How closely an invariant is watched.
@@ -79,7 +77,6 @@ impl WatchedInvariant {
             gap_since: None,
             unmeasured: 0,
             unmeasured_reason: None,
-            last_progress: (0, 0),
         }
     }
 
@@ -247,14 +244,12 @@ impl WatchedInvariant {
 
     /// Returns true if a time without a measurement only means that the client has nothing to send. Its latency includes
     /// the messages that wait, but not those that fail.
-    fn is_about_idle_client(&mut self, runner: &ScenarioRunner) -> bool {
-        let scenario::Subject::Client(name) = &self.watch.condition.subject else { return false };
-        let Some(stats) = runner.observer.stats(name) else { return true };
-        let failed = stats.failed + stats.indefinite;
-        if stats.acked > self.last_progress.0 {
-            self.last_progress = (stats.acked, failed);
-        }
-        failed == self.last_progress.1
+    fn is_about_idle_client(&self, runner: &ScenarioRunner) -> bool {
+        let scenario::Subject::Client(name) = &self.condition().subject else { return false };
+        runner
+            .observer
+            .stats(name)
+            .is_none_or(|stats| stats.failed + stats.indefinite == stats.failed_before_last_ack)
     }
 
     fn update_breaches(&mut self, now: u64, counts_gaps: bool) {
