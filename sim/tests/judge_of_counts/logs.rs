@@ -158,6 +158,8 @@ pub struct Logs {
     now: SimTime,
     /// The partitions that have a running leader at the end.
     pub led: BTreeSet<PartitionId>,
+    /// The topics that a running controller knows at the end.
+    pub known_topics: BTreeSet<Uuid>,
 }
 
 impl Logs {
@@ -257,18 +259,20 @@ impl Logs {
                 record.fate = Fate::Deleted;
             }
 
+            let TopicPartition { topic, partition } = &record.partition;
+            let has_topic = |view: &dyn NodeView| view.image().topics.id_of(topic) == Some(record.topic_id);
+            // A broker can go on with its own copy of the metadata, after the controllers have lost theirs.
+            let controllers = world.procs().filter(|proc| world.name(*proc).contains("controller"));
+            let is_known = controllers.filter_map(|proc| world.node_view(proc)).any(has_topic);
+            self.known_topics.extend(is_known.then_some(record.topic_id));
+
             let Some(leader) = self.leaders.get(&record.partition_id()) else {
                 continue;
             };
             let Some(view) = world.node_view(leader.node) else {
                 continue;
             };
-            let TopicPartition { topic, partition } = &record.partition;
             let leads = view.log(topic, *partition).is_some_and(|log| log.leads_in.is_some());
-            let has_topic = |view: &dyn NodeView| view.image().topics.id_of(topic) == Some(record.topic_id);
-            // A broker can go on with its own copy of the metadata, after the controllers have lost theirs.
-            let controllers = world.procs().filter(|proc| world.name(*proc).contains("controller"));
-            let is_known = controllers.filter_map(|proc| world.node_view(proc)).any(has_topic);
             if leads && has_topic(view) && is_known && world.state(leader.node) != ProcState::Paused {
                 self.led.insert(record.partition_id());
             }

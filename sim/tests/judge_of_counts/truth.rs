@@ -206,7 +206,11 @@ impl Truth {
             let is_before_start = first.is_some_and(|it| record.offset < it.offset && id < it.written);
             let reason = match record.fate {
                 Fate::Expired | Fate::Deleted | Fate::Compacted if !has_begun => continue,
-                Fate::Present if committed.is_none() && !is_passed => {
+                // The report may count the messages of a topic that the controllers have lost as lost, and not as missed.
+                Fate::Present
+                    if committed.is_none() && !is_passed
+                        || is_passed && !logs.known_topics.contains(&record.topic_id) =>
+                {
                     doubt = Some(Doubt::NoLeader);
                     "skipped"
                 }

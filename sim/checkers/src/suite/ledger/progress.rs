@@ -136,8 +136,11 @@ impl Checkers {
     pub fn unread_without_leader(&self, at: PartitionIndex, reader: &Reader, offsets: Range<i64>) -> Records {
         let offsets = offsets.start.max(self.leader_log_start(at))..offsets.end;
         let mut messages = Records::default();
-        if self.model(at).is_some_and(|model| model.newest().is_some()) {
-            let (readable, undecided) = self.split_by_outcome(at, offsets);
+        if let Some(model) = self.model(at).filter(|model| model.newest().is_some()) {
+            // What no replica has any more is lost, and not missed.
+            let held = model.held_by_any();
+            let (readable, undecided) =
+                self.split_by_outcome(at, offsets.start..held.min(offsets.end).max(offsets.start));
             messages = readable;
             undecided.into_iter().for_each(|(_, epoch, offsets)| messages.remove(epoch, offsets));
         } else if let Some(book) = self.ledger.book(at) {
