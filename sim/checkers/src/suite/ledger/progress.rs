@@ -134,7 +134,8 @@ impl Checkers {
     /// Returns the messages at these offsets that the last leader had, and that a group has not read. Unlike that
     /// leader's log, this lacks the messages that compaction may have removed, and on real nodes the unacknowledged ones.
     pub fn unread_without_leader(&self, at: PartitionIndex, reader: &Reader, offsets: Range<i64>) -> Records {
-        let offsets = offsets.start.max(self.leader_log_start(at))..offsets.end;
+        let removed_below = self.ledger.book(at).map_or(0, |book| book.topic.removed_below);
+        let offsets = offsets.start.max(self.leader_log_start(at)).max(removed_below)..offsets.end;
         let mut messages = Records::default();
         if let Some(model) = self.model(at).filter(|model| model.newest().is_some()) {
             // What no replica has any more is lost, and not missed.
@@ -156,6 +157,10 @@ impl Checkers {
             let kept = offsets.ranges().flatten().filter(|offset| !compaction.may_have_removed(at, *offset));
             unread.extend(epoch, kept.map(|offset| offset..offset + 1));
         }
+
+        // A record is counted once, for the reason that took it first.
+        unread.remove_all(&reader.expired);
+        unread.remove_all(&reader.deleted);
         unread
     }
 }
