@@ -16,7 +16,7 @@ impl RunReport {
         let invariants = Vec::from_iter(self.invariants.iter().map(|it| invariant_check(self, it)));
         let mut checks = Vec::from_iter(steps.chain([checkers_check(self)]).chain(messages_check(self)));
 
-        // No other check tells of a cluster that does not recover, of two runs that differ, or of ^C.
+        // The check "the end" reports the failures that have no check of their own: no recovery, nondeterminism and ^C.
         let is_told = checks.iter().any(|check| check.verdict == self.verdict);
         let is_invariant = self.deciding_invariant().is_some() || self.verdict == Verdict::Undecided;
         if self.verdict == Verdict::Pass {

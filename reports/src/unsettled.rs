@@ -23,7 +23,7 @@ pub struct Unsettled {
     pub met_final_checks: Vec<crate::FinalCheck>,
     /// Names each expectation that did not hold, and that a what-if has set aside.
     pub set_aside: Vec<String>,
-    /// What would have failed a run that has passed.
+    /// In a run that has passed: the violations that occurred, and that the scenario has declared.
     pub declared: crate::Declared,
 }
 

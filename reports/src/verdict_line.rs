@@ -30,7 +30,7 @@ impl Declared {
 }
 
 impl RunReport {
-    /// Returns what stands between the label and the rest of the line.
+    /// Returns the separator after the verdict's label: a comma in "PASS, with the loss …", and otherwise two spaces.
     pub fn verdict_separator(&self) -> &'static str {
         if self.unsettled.declared.clause().is_some() { ", " } else { "  " }
     }

@@ -111,7 +111,7 @@ fn may_be_scenario(path: &Path) -> bool {
     match FileKind::of_path(path) {
         FileKind::Scenario => has_json_name(path) || is_json(),
         FileKind::ScenarioInYaml => has_json_name(path) || has_cluster_extension(path),
-        // What cannot be read may be a broken scenario, which must not pass unnoticed.
+        // An unreadable JSON file may be a broken scenario, so it is loaded and its error is reported.
         FileKind::Unknown => has_json_name(path),
         _ => false,
     }

@@ -1,5 +1,8 @@
 //! Brings the cluster back after the last step if acknowledged messages could not be read otherwise. A message in an
 //! offline partition may be on its disk or not, and only a running leader can tell.
+//!
+//! The brokers start in stages. A partition's *heir* is a replica with the last leader's whole log, and its *rivals* are
+//! the replicas that lack a part of that log. Heirs start before rivals, so that no rival wins an unclean election.
 
 use checkers::history::PartitionIndex;
 use reports::Tone;
@@ -23,7 +26,7 @@ pub(super) struct Unreadable {
 }
 
 impl ScenarioRunner {
-    /// Returns nothing if the cluster has been restored already.
+    /// Returns the partitions that need a restored cluster. There are none if the scenario has restored it already.
     pub(super) fn unreadable_partitions(&self, probe: &impl ClusterProbe) -> Vec<Unreadable> {
         let mut all = Vec::new();
         if self.must_recover() {
