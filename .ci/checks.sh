@@ -61,7 +61,7 @@ check shell 10 "checked python kcat" "tests/interop/shell/compare --highwater $c
 job merge programs
 # The manual's examples use a database, HTTP, Avro and the search. The nightly has all files of tests.
 check services 20 "checked python $databases" \
-  "tests/interop/services/run $checked test_{command,gate,kernel,targets,verdict,writes}.py 'test_old_files.py::test_old_files[rejected-write]'"
+  "tests/interop/services/run $checked test_{command,exemptions,gate,kernel,targets,verdict,writes}.py 'test_old_files.py::test_old_files[rejected-write]'"
 # The nightly also has the examples for Spring and the outbox, which take a third of the time.
 check programs 20 "checked $languages $databases" "tests/interop/programs --highwater $checked 'python/|postgres/|digests'"
 check program-outages 10 "checked $languages" "tests/interop/program-outages --highwater $checked"

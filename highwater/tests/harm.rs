@@ -131,7 +131,11 @@ fn an_offline_partition_is_restored_and_read() {
 fn messages_that_cannot_be_checked_leave_a_run_undecided() {
     let command = "kafka-producer-perf-test --topic orders --num-records 10 --record-size 10 --throughput -1 \
                    --producer-props bootstrap.servers=broker-1:9092 acks=0";
-    let scenario = one_broker(json!({}), json!([{ "command": command }, { "wait": "1s" }]));
+    let mut scenario = one_broker(json!({}), json!([{ "command": command }, { "wait": "1s" }]));
+    run(scenario.clone()).assert(0, &["10 acknowledged, all present"]);
+
+    // A batch that the leader compresses cannot be recognized by its checksum.
+    scenario["topics"][0]["config"] = json!({ "compression.type": "lz4" });
     run(scenario.clone()).assert(7, &["10 not checked", "unseen"]);
 
     let mut allowed = declaring(scenario, json!({ "allow": ["unseen"] }));

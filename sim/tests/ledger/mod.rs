@@ -222,9 +222,31 @@ fn records_that_return_with_their_broker_are_not_lost() {
 }
 
 #[test]
-fn a_command_without_acknowledgements_is_not_checked() {
-    let report = passes(&document(json!({}), &[console_producer(3, "--request-required-acks 0")]));
-    assert_eq!(report.ledger.total().unchecked, [(Unchecked::NoOffset, 3)].into());
+fn the_records_of_a_command_without_acknowledgements_are_found() {
+    for options in ["", "--compression-codec gzip", "--command-property batch.size=1"] {
+        let steps = [console_producer(3, &format!("--request-required-acks 0 {options}")), wait("1s")];
+        let total = run(&document(json!({}), &steps)).ledger.total();
+        assert_eq!(total, Balance { acknowledged: 3, present: 3, ..Balance::default() }, "{options}");
+    }
+}
+
+#[test]
+fn unacknowledged_records_of_a_command_that_are_gone_are_not_always_lost() {
+    let total = |config: Value| {
+        let steps = [console_producer(3, "--request-required-acks 0"), wait("10s")];
+        let mut document = document(json!({}), &steps);
+        document["topics"][0]["config"] = config;
+        run(&document).ledger.total()
+    };
+
+    assert_eq!(total(json!({ "retention.ms": 2000 })).removed, [(Removal::Retention, 3)].into());
+    assert_eq!(total(json!({ "max.message.bytes": 10 })).lost, 3);
+
+    // The leader gives these batches other checksums.
+    for config in [json!({ "compression.type": "lz4" }), json!({ "message.timestamp.type": "LogAppendTime" })]
+    {
+        assert_eq!(total(config).unchecked, [(Unchecked::NoOffset, 3)].into());
+    }
 }
 
 #[test]

@@ -11,24 +11,18 @@ import pytest
 Highwater = Callable[..., subprocess.CompletedProcess[str]]
 
 CASES = pathlib.Path(__file__).resolve().parents[3] / "sim" / "tests" / "exemptions"
-NOT_FOR_THIS_PROGRAM = {
-    # librdkafka gives up where Java renumbers its batches. test_writes.py has a program that renumbers.
-    "last-batch-only",
-    # No request shows a program's delivery.timeout.ms, so a program always gets the label of idle-producer-expired.
-    "producer-id-expired",
-    # A program's messages in such a partition are "not checked", which is no violation.
-    "unreadable",
-}
-FILES = [it for it in sorted(CASES.glob("*/*.json")) if it.parent.name != "others" and it.stem not in NOT_FOR_THIS_PROGRAM]
+FILES = [it for folder in ["writes", "programs"] for it in sorted((CASES / folder).glob("*.json"))]
+# Kafka always allows `unseen`. So in its near miss the messages are lost, and must not pass for merely unseen.
+BROKEN_INSTEAD = {"unseen": "lost-write"}
 NEAR_MISS = "near-miss"
 
 
-def as_program(producer: dict[str, Any]) -> dict[str, Any]:
+def as_program(producer: dict[str, Any], writer: str) -> dict[str, Any]:
     """Returns a program that writes as many messages as a simulated producer, with the same settings."""
     # librdkafka only passes request.timeout.ms to the broker, and has another setting for its own wait.
     settings = {"socket.timeout.ms": producer["config"].get("request.timeout.ms", 60_000), **producer["config"]}
     values = [f"order {number} {'x' * 90}" for number in range(producer["count"])]
-    command = ["python3", str(CASES / "programs" / "writer.py"), json.dumps(settings), *values]
+    command = ["python3", str(CASES / "programs" / writer), json.dumps(settings), *values]
     return {"program": {"command": command, "start": producer["start"]}}
 
 
@@ -37,12 +31,13 @@ def violations(highwater: Highwater, folder: pathlib.Path, file: pathlib.Path, v
         scenario = json.loads(file.read_text())
         producer = scenario["clients"]["shop"]["producer"]
         # The program gets its settings as an argument, which the pointers of a variant cannot reach.
-        changes = scenario["variants"][NEAR_MISS]["set"] if "variants" in scenario else {}
+        changes = scenario["variants"][NEAR_MISS]["set"]
         for pointer in [it for it in changes if it.startswith("/clients/shop/producer/config/")]:
             value = changes.pop(pointer)
             if variant == NEAR_MISS:
                 producer["config"][pointer.rpartition("/")[2]] = value
-        scenario["clients"]["shop"] = as_program(producer)
+        writer = "renumbering_writer.py" if file.stem == "last-batch-only" else "writer.py"
+        scenario["clients"]["shop"] = as_program(producer, writer)
         file = folder / file.name
         file.write_text(json.dumps(scenario))
 
@@ -60,9 +55,9 @@ def test_exemption(highwater: Highwater, tmp_path: pathlib.Path, file: pathlib.P
     assert (checker, scenario["title"]) in [(it["name"], it["reason"]) for it in earned]
     assert [it["name"] for it in earned if it["promised"]] == []
 
-    if "variants" in scenario:
-        missed = violations(highwater, tmp_path, file, NEAR_MISS)
-        assert (checker, True) in [(it["name"], it["promised"]) for it in missed]
+    missed = violations(highwater, tmp_path, file, NEAR_MISS)
+    assert (BROKEN_INSTEAD.get(checker, checker), True) in [(it["name"], it["promised"]) for it in missed]
+    assert (checker, scenario["title"]) not in [(it["name"], it["reason"]) for it in missed]
 
 
 def test_the_final_read_keeps_whole_records_for_a_program(highwater: Highwater) -> None:

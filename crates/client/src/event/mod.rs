@@ -231,6 +231,8 @@ pub enum ClientEvent {
         node: i32,
         /// Counted from 1.
         attempt: u32,
+        /// The checksum of this attempt, by which it can be found in a log. It covers the sequence number.
+        crc: u32,
         /// The messages, in the order of their records.
         records: Arc<[SubmittedMessage]>,
     },

@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use wire::batch::BatchHeader;
 use wire::error::ErrorCode;
 use wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
@@ -126,6 +127,9 @@ impl Producer {
                 partition: self.accumulator.slot(part.slot).partition.clone(),
                 node,
                 attempt: part.attempt,
+                crc: BatchHeader::parse_single(&part.records)
+                    .expect("a closed batch begins with its header")
+                    .crc,
                 records: part.messages.clone(),
             });
         }

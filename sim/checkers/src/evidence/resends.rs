@@ -54,7 +54,7 @@ pub struct Resends {
     /// a wrong order but no duplicate.
     split: SortedMap<u32, Bits>,
     unrecognized: Vec<Unrecognized>,
-    /// The same for programs, whose messages have no numbers. By partition and producer id.
+    /// The same for programs and commands, whose messages have no numbers. By partition and producer id.
     unrecognized_batches: BTreeMap<(PartitionIndex, i64), Vec<UnrecognizedBatches>>,
     /// The offsets that were acknowledged to commands, as ends by partition and start.
     by_command: BTreeMap<(PartitionIndex, i64), i64>,
@@ -124,7 +124,7 @@ impl Resends {
         self.unrecognized.iter().rfind(covers).map(|known| &known.exemption)
     }
 
-    /// Records that a leader could not recognize the batches that a program first sent in a period.
+    /// Records that a leader could not recognize the batches that a program or a command first sent in a period.
     pub(crate) fn add_unrecognized_batches(
         &mut self,
         producer: (PartitionIndex, i64),
@@ -134,7 +134,7 @@ impl Resends {
         self.unrecognized_batches.entry(producer).or_default().push((sent, exemption));
     }
 
-    /// Returns why a leader did not recognize the retry of a program's batch that was first `sent` at that time.
+    /// Returns why a leader did not recognize the retry of such a batch that was first `sent` at that time.
     pub(crate) fn unrecognized_batch(
         &self,
         producer: (PartitionIndex, i64),

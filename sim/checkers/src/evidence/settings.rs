@@ -15,6 +15,8 @@ type Key = (&'static str, &'static str);
 
 const UNCLEAN: Key = ("unclean.leader.election.enable", "unclean.leader.election.enable");
 const FLUSH: Key = ("flush.messages", "log.flush.interval.messages");
+const COMPRESSION: Key = ("compression.type", "compression.type");
+const TIMESTAMP_TYPE: Key = ("message.timestamp.type", "log.message.timestamp.type");
 const MARKER_RETENTION: Key = ("delete.retention.ms", "log.cleaner.delete.retention.ms");
 
 /// The settings of one producer process.
@@ -141,6 +143,12 @@ impl Settings {
         own.into_iter().chain(defaults.filter(|_| own.is_none())).any(|policy| policy.contains("compact"))
     }
 
+    /// Returns whether a leader may change the batches of a topic before it appends them.
+    pub(crate) fn may_rewrite_batches(&self, topic: &str) -> bool {
+        let differs = |key, default| self.values(topic, key).flatten().any(|value| value != default);
+        differs(COMPRESSION, "producer") || differs(TIMESTAMP_TYPE, "CreateTime")
+    }
+
     /// Applies an edit of a node's `server.properties`.
     pub fn node_changed(&mut self, node: i32, changes: &scenario::SettingChanges) {
         changes.apply(self.nodes.entry(node).or_default());
@@ -180,7 +188,9 @@ impl Settings {
             } else {
                 ConfigResource::Topic(name.into())
             };
-            for (topic_key, broker_key) in [UNCLEAN, FLUSH, MARKER_RETENTION, (MIN_ISR, MIN_ISR)] {
+            for (topic_key, broker_key) in
+                [UNCLEAN, FLUSH, COMPRESSION, TIMESTAMP_TYPE, MARKER_RETENTION, (MIN_ISR, MIN_ISR)]
+            {
                 let key = if name.is_empty() { broker_key } else { topic_key };
                 let value = image.configs.value(kind, name, key).map(|value| &**value);
                 if value != self.dynamic_value(&resource, key) {

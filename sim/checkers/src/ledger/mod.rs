@@ -188,6 +188,13 @@ impl Book {
         self.entries.add(entry);
     }
 
+    /// Opens records again that were closed for lack of an offset. The caller enters or closes them.
+    pub fn reopen_without_offset(&mut self, writer: ProcId, count: u64) {
+        let unchecked = &mut self.balances.get_or_default(writer).unchecked;
+        *unchecked.get_mut(&Unchecked::NoOffset).expect("they were closed without an offset") -= count;
+        unchecked.retain(|_, count| *count > 0);
+    }
+
     pub fn close_entry(&mut self, entry: &Entry, state: State) {
         let state = match state {
             State::Removed(_) if entry.may_be_dropped => State::Unchecked(Unchecked::RealNodes),

@@ -469,6 +469,7 @@ impl Programs {
                         writer,
                         producer_id,
                         first_sent: case.journal.output.first_sent(attempt),
+                        last_sent: case.journal.output.last_sent(attempt),
                     },
                 );
             }

@@ -10,6 +10,7 @@ pub enum Sighting<'a> {
         /// `None` without idempotence.
         producer_id: Option<i64>,
         first_sent: SimTime,
+        last_sent: SimTime,
     },
     /// An offset has held two records.
     ReusedOffset {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use client::TopicEpoch;
 use world::SimTime;
 
-use super::state::{Partition, Replica};
+use super::state::{BatchSummary, Partition, Replica};
 
 /// The number of ended terms that a partition keeps for responses in flight.
 const RECENT_TERMS: usize = 32;
@@ -113,6 +113,11 @@ impl Partition {
     pub(crate) fn producer_of_batch(&self, offsets: &Range<i64>, epoch: i32) -> Option<i64> {
         let batch = self.batches.last_below(offsets.end, epoch)?;
         (batch.base_offset == offsets.start).then_some(batch.producer_id)
+    }
+
+    /// Returns the batches that the newest leader has, and some that it has removed on purpose.
+    pub(crate) fn leader_batches(&self) -> impl Iterator<Item = &BatchSummary> {
+        self.batches.iter().filter(|batch| self.leader_has(batch.base_offset, batch.epoch))
     }
 
     /// Returns the other places at which the newest leader has the bytes of a batch. A retry has the same bytes.

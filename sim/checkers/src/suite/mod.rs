@@ -38,7 +38,7 @@ use crate::evidence::voters::Voters;
 use crate::groups::Groups;
 use crate::history::{Bits, FinalRead, History, Message, PartitionIndex};
 use crate::incarnations::Incarnations;
-use crate::ledger::{Ledger, Loss, Offsets};
+use crate::ledger::{Entry, Ledger, Loss, Offsets};
 use crate::positions::Positions;
 use crate::quorum::Quorum;
 use crate::replicas::Replicas;
@@ -132,6 +132,8 @@ pub struct Checkers {
     pub ledger: Ledger,
     earlier: EarlierFindings,
     commands: CommandBatches,
+    /// The records without names that could not be read, until they are findings.
+    unseen: Vec<(PartitionIndex, Entry)>,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -193,6 +195,7 @@ impl Checkers {
             ledger: Ledger::new(scenario.has_named_clusters()),
             earlier: EarlierFindings::default(),
             commands: CommandBatches::default(),
+            unseen: Vec::new(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::new(scenario.cluster.release),
@@ -295,6 +298,7 @@ impl Checkers {
             let messages = loss.messages.iter().map(|(_, message)| *message);
             self.add_occurrences(at, violation, loss.exemption, loss.entry.len(), messages);
         }
+        self.report_unseen(at);
         first_new
     }
 
@@ -310,6 +314,7 @@ impl Checkers {
         self.history.has_anomalies()
             || !self.ledger.unreported.is_empty()
             || !self.ledger.withdrawn.is_empty()
+            || !self.unseen.is_empty()
             || self.transactions.has_violations()
             || self.replicas.has_violations()
             || self.quorum.has_violations()

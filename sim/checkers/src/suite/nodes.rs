@@ -100,7 +100,7 @@ impl Checkers {
 
     /// Handles the end of a topic. A new topic of the same name may exist already.
     pub(super) fn on_topic_deleted(&mut self, topic: &Arc<str>, metadata_loss: Option<Exemption>) {
-        self.keep_duplicates_of_commands(|_| true);
+        self.inspect_batches_of_commands(|_| true);
         self.close_topic(topic, metadata_loss.as_ref());
 
         let partitions = self.replicas.partitions(topic);
@@ -159,6 +159,8 @@ impl Checkers {
             Event::LogCleaningBegan { partition, up_to: first_dirty }
             | Event::LogCleaned { partition, first_dirty, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
+                // The next cleaning makes the checkers forget the batches below this one.
+                self.inspect_batches_of_commands(|other| other == at);
                 self.history.cleaned(at, *first_dirty);
                 if matches!(event, Event::LogCleaned { .. }) {
                     self.ledger.book_mut(at).topic.cleaned.insert(id, *first_dirty);

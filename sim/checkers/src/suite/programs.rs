@@ -29,7 +29,7 @@ impl Checkers {
             }
             self.program_writes.entry(topic).or_default().extend(names);
         }
-        effects.refusals.drain(..).for_each(|refusal| self.on_program_refusal(refusal));
+        effects.refusals.drain(..).for_each(|refusal| self.on_refusal(refusal));
         effects.transactions.drain(..).for_each(|(key, event)| self.on_program_transaction(key, event));
         effects.acks.drain(..).for_each(|(partition, ack)| self.on_acknowledged(process, &partition, ack));
     }

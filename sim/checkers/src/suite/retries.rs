@@ -11,7 +11,6 @@ use crate::evidence::Exemption;
 use crate::evidence::clock::Moment;
 use crate::evidence::resends::{Reset, Unrecognized};
 use crate::history::Message;
-use crate::ledger::Ack;
 use crate::program::Refusal;
 use crate::{Detail, ExemptionKind, Subject, Violation};
 
@@ -43,8 +42,8 @@ impl Checkers {
         }
     }
 
-    /// Records that a program's retry got OUT_OF_ORDER_SEQUENCE_NUMBER.
-    pub(super) fn on_program_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
+    /// Records that the retry of a program or a command got OUT_OF_ORDER_SEQUENCE_NUMBER.
+    pub(super) fn on_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
         let at = self.history.partition(&partition.topic, partition.partition);
         let causes =
             self.causes_of_refusal(&partition, |id| id == producer_id, |moment| moment.at >= first_sent);
@@ -106,17 +105,11 @@ impl Checkers {
     pub fn on_command_event(&mut self, command: ProcId, event: &ClientEvent) {
         self.on_writer_event(command, event);
         self.on_console_event(command, event);
+        self.follow_command_batches(command, event);
         match event {
-            ClientEvent::BatchAcked { partition, base_offset, receipt, records } if *base_offset >= 0 => {
+            ClientEvent::BatchAcked { partition, base_offset, records, .. } if *base_offset >= 0 => {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.resends.acked_to_command(at, *base_offset..base_offset + records.len() as i64);
-                let ack = Ack {
-                    base_offset: *base_offset,
-                    count: records.len(),
-                    receipt: *receipt,
-                    at: self.replicas.clock.now,
-                };
-                self.on_command_batch(command, at, ack, records);
             }
             ClientEvent::BatchAcked { partition: TopicPartition { topic, .. }, .. }
             | ClientEvent::BatchFailed { topic, fate: client::FailureOutcome::Indefinite, .. } => {

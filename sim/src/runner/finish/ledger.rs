@@ -76,7 +76,7 @@ impl ScenarioRunner {
         self.for_each_cluster(|runner| {
             runner.inspect_transactions(probe);
             if destroys {
-                runner.observer.checkers.keep_duplicates_of_commands(|_| true);
+                runner.observer.checkers.inspect_batches_of_commands(|_| true);
                 runner.inspect_disks(probe);
                 runner.observer.publish_losses(probe.now());
             }

@@ -449,6 +449,15 @@ impl Output {
         first.unwrap_or(attempt).act.at.time
     }
 
+    /// Returns the time of the last attempt that repeats this one.
+    pub(crate) fn last_sent(&self, attempt: &Attempt) -> SimTime {
+        let repeats = |other: &&Attempt| {
+            other.is_resent && other.sequence == attempt.sequence && other.partition == attempt.partition
+        };
+        let last = attempt.sequence.and_then(|_| self.attempts.iter().rfind(repeats));
+        last.unwrap_or(attempt).act.at.time
+    }
+
     /// Counts the records of an attempt as durable, if they now are.
     fn confirm(&mut self, shared: &mut Shared, index: usize) {
         let attempt = &self.attempts[index];

@@ -4,6 +4,8 @@
 //! A duplicate in a source topic is also copied, so all topics upstream count.
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
+use wire::TopicPartition;
+use wire::sans_io::Nanos;
 use world::SimTime;
 
 use super::PartitionView;
@@ -40,12 +42,32 @@ impl PartitionView<'_> {
             .or_else(|| self.corrupt_on_leader(offset))
     }
 
-    /// Exempts the second copy of a batch that the idempotent producer of a program or a command first `sent` at that time.
-    pub(in crate::suite) fn batch_written_again(self, producer_id: i64, sent: SimTime) -> Option<Exemption> {
-        let refused = self.checkers.resends.unrecognized_batch((self.index()?, producer_id), sent);
-        (refused.cloned())
+    /// Exempts the second copy of a batch of the idempotent producer of a program or a command.
+    pub(in crate::suite) fn batch_written_again(
+        self,
+        producer_id: i64,
+        first_sent: SimTime,
+        last_sent: SimTime,
+    ) -> Option<Exemption> {
+        let refused = self.checkers.resends.unrecognized_batch((self.index()?, producer_id), first_sent);
+        let exemption = (refused.cloned())
             .or_else(|| self.forgotten_producer(producer_id))
-            .or_else(|| self.committed_loss(|dropped| dropped.until.at >= sent))
+            .or_else(|| self.committed_loss(|dropped| dropped.until.at >= first_sent))?;
+
+        // No request shows delivery.timeout.ms, but it is above the time for which the producer has retried.
+        let partition = TopicPartition::new(self.topic, self.partition);
+        let outlasted = self.checkers.expiries.of_partition(&partition).any(|expiry| {
+            expiry.producer_id == producer_id
+                && first_sent + Nanos::from_millis(expiry.expiration_ms) < last_sent
+        });
+        Some(match exemption.kind {
+            ExemptionKind::IdleProducerExpired if outlasted => {
+                let retried =
+                    format!("The producer still retried the batch at {}.", self.clock().format(last_sent));
+                ExemptionKind::ProducerIdExpired.because(exemption.evidence).and(&retried)
+            }
+            _ => exemption,
+        })
     }
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice, with the same sequence number.

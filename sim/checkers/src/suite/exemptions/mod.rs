@@ -141,8 +141,8 @@ impl<'a> PartitionView<'a> {
             Sighting::Retry { writer, producer_id: None, .. } => Some(
                 ExemptionKind::NotIdempotent.because(format!("{writer} retried it without idempotence.")),
             ),
-            Sighting::Retry { producer_id: Some(producer_id), first_sent, .. } => {
-                self.batch_written_again(producer_id, first_sent)
+            Sighting::Retry { producer_id: Some(producer_id), first_sent, last_sent, .. } => {
+                self.batch_written_again(producer_id, first_sent, last_sent)
             }
             Sighting::ReusedOffset { offset, records } => records.iter().find_map(|record| match record {
                 Some(record) => self.acked_record_gone(*record, SimTime::ZERO),

@@ -11,15 +11,20 @@ use crate::program::AckedRecord;
 use crate::replicas::terms::epoch_at;
 use crate::{Checker, ExemptionKind};
 
-fn acks_one(writer: &str, acks: i16) -> Option<Exemption> {
-    (acks == 1).then(|| ExemptionKind::AcksOne.because(format!("{writer} sent it with acks=1.")))
+fn weak_acks(writer: &str, acks: i16) -> Option<Exemption> {
+    let kind = match acks {
+        0 => ExemptionKind::AcksZero,
+        1 => ExemptionKind::AcksOne,
+        _ => return None,
+    };
+    Some(kind.because(format!("{writer} sent it with acks={acks}.")))
 }
 
 /// Exempts a record that was not committed when `leader` took over without it.
 fn never_committed(offset: i64, (epoch, leader): (i32, i32), writer: &str, acks: i16) -> Option<Exemption> {
     let lacks =
         format!("Offset {offset} was never committed, and broker-{leader} led epoch {epoch} without it.");
-    Some(acks_one(writer, acks)?.and(&lacks))
+    Some(weak_acks(writer, acks)?.and(&lacks))
 }
 
 impl PartitionView<'_> {
@@ -74,7 +79,7 @@ impl PartitionView<'_> {
         if offset < state.committed.end.max(self.evidence()?.committed_late) {
             return state.copies().total_loss_exemption(offset, self.durability(), self.clock());
         }
-        Some(acks_one(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
+        Some(weak_acks(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
     }
 
     /// Returns why a program's record may no longer be at its offset. Faults before `since` do not count.
@@ -96,7 +101,7 @@ impl PartitionView<'_> {
             let takeover = &drops.find(|it| !it.committed().contains(&offset))?.takeover;
             never_committed(offset, (takeover.epoch, takeover.leader), writer, acks)
         };
-        let on_real_nodes = || acks_one(writer, acks).filter(|_| self.checkers.real_nodes.is_some());
+        let on_real_nodes = || weak_acks(writer, acks).filter(|_| self.checkers.real_nodes.is_some());
         self.committed_record_gone(offset, since).or_else(uncommitted).or_else(on_real_nodes)
     }
 
@@ -114,7 +119,7 @@ impl PartitionView<'_> {
         }
         // A leader epoch that the quorum has given out twice hides a drop.
         let metadata_loss = || self.evidence()?.copies.metadata_loss.clone();
-        acks_one(&writer.process, acks)
+        weak_acks(&writer.process, acks)
             .filter(|_| self.checkers.real_nodes.is_some())
             .or_else(|| self.missing_without_drop(offset, message))
             .or_else(metadata_loss)

@@ -20,7 +20,7 @@ use crate::transactions::OpenTransactions;
 use crate::{Checker, Detail, Subject, Violation};
 
 /// The time after which a message with `acks=0` should be in the log. It is present all the same if it is found later.
-const ARRIVAL_TIME: Nanos = Nanos::from_millis(1_000);
+pub(super) const ARRIVAL_TIME: Nanos = Nanos::from_millis(1_000);
 
 /// Identifies a finding across reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -161,7 +161,7 @@ impl Checkers {
     /// Keeps the duplicates from retries of which retention is about to remove a copy.
     pub(super) fn keep_duplicates_below(&mut self, at: PartitionIndex, offset: i64) {
         if self.model(at).is_some_and(|model| model.log_start < offset) {
-            self.keep_duplicates_of_commands(|other| other == at);
+            self.inspect_batches_of_commands(|other| other == at);
         }
 
         let model = self.model(at).filter(|model| model.log_start < offset);

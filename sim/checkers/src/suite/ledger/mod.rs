@@ -3,7 +3,8 @@
 //! This file follows acknowledgements, `takeovers` the records that leaders drop, and `removals` retention and deletions.
 //! `settle` compares what is still open with the logs, and `earlier` keeps what only a log shows before that log is
 //! destroyed. `real_nodes` does without drops, and `damaged_start` follows what a flipped log start offset hides.
-//! `progress` follows how far the groups have come, and `commands` the retries of commands.
+//! `progress` follows how far the groups have come, `commands` the retries of commands, and `unconfirmed` their
+//! batches with `acks=0`.
 
 mod commands;
 mod damaged_start;
@@ -13,6 +14,7 @@ mod real_nodes;
 mod removals;
 mod settle;
 mod takeovers;
+mod unconfirmed;
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use reports::ledger::{Removal, Unchecked};
 use wire::TopicPartition;
-use world::ProcId;
+use world::{ProcId, SimTime};
 
 use super::{Checkers, by_offset};
-use crate::Checker;
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
 use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
+use crate::{Checker, ExemptionKind, Observation};
 
 pub(in crate::suite) const NOT_IN_LOG: &str = "the leader's log does not have it";
 
@@ -77,6 +77,8 @@ impl Checkers {
         if std::mem::replace(&mut self.ledger.is_closed, true) {
             return;
         }
+        self.settle_unconfirmed(settlement);
+
         let compaction = self.history.compaction();
         let decide = |(at, log): (&PartitionIndex, &LogState)| {
             let mut comparison = self.comparison(*at, log, &compaction, programs);
@@ -131,8 +133,13 @@ impl Checkers {
         (entry, state, message): Decision,
         programs: Option<&ProgramWrites>,
     ) {
-        if let (State::Unchecked(_), Some(message)) = (state, message) {
-            self.history.unseen(at, entry.offsets.start, message);
+        let has_names = matches!(self.ledger.kind(entry.writer), WriterKind::Producer(_));
+        match (state, message) {
+            (State::Unchecked(_), Some(message)) => self.history.unseen(at, entry.offsets.start, message),
+            (State::Unchecked(Unchecked::NoLeader | Unchecked::Unreadable), None) if !has_names => {
+                self.unseen.push((at, entry.clone()));
+            }
+            _ => {}
         }
         if state != State::Lost {
             return self.ledger.book_mut(at).close_entry(&entry, state);
@@ -149,6 +156,21 @@ impl Checkers {
             } else {
                 self.ledger.lose(at, loss);
             }
+        }
+    }
+
+    /// Reports the records without names that could not be read.
+    pub(in crate::suite) fn report_unseen(&mut self, now: SimTime) {
+        for (at, entry) in std::mem::take(&mut self.unseen) {
+            let (topic, partition) = self.history.name(at);
+            let (writer, offset) = (&self.ledger.writers[&entry.writer].process, entry.offsets.start);
+            let text = format!(
+                "A record of {writer} was acknowledged at offset {offset} of {topic}-{partition}. At the end, the partition could not be read up to there."
+            );
+
+            let violation = Observation::at(Checker::Unseen, offset, text).on_partition(&topic, partition);
+            let exemption = ExemptionKind::Unreadable.because("The record may still be there.".to_owned());
+            self.add_occurrences(now, violation, Some(exemption), entry.len(), std::iter::empty());
         }
     }
 
