@@ -10,11 +10,13 @@ use world::{ProcEvent, SimEventKind, SimTime};
 use super::clients::Clients;
 use super::export::Export;
 use super::subscriber::{Observed, Subscriber};
+use super::translator::Translator;
 use super::{ClientRole, Observer, Role};
 
 pub(super) struct MessageCounter<'a> {
     /// It owns the histories.
     pub outages: &'a mut Outages,
+    pub translator: &'a Translator,
     pub clients: &'a mut Clients,
     pub recorder: &'a mut Recorder,
     pub export: &'a mut Option<Box<Export>>,
@@ -61,7 +63,7 @@ impl MessageCounter<'_> {
         let outcomes: Vec<_> = history.into_iter().flat_map(MessageHistory::outcomes_at_exit).collect();
         let counts = self.outages.on_producer_exit(at, event.proc);
         // The journal of a program counts its messages.
-        if self.outages.is_program_writer(event.proc) {
+        if self.translator.follows(event.proc) {
             return;
         }
 

@@ -53,6 +53,7 @@ pub mod stats;
 mod subscriber;
 mod timeline;
 mod transcript;
+mod translator;
 
 use std::sync::Arc;
 
@@ -88,6 +89,7 @@ use selection::ParkedCluster;
 use session_log::SessionLog;
 use stats::ClientStats;
 pub use timeline::Timeline;
+use translator::Translator;
 
 /// A process's name and its role in the scenario.
 #[derive(Clone, Debug)]
@@ -174,6 +176,7 @@ pub struct Observer {
     reader_copies: final_contents::ReaderCopies,
     pub clients: Clients,
     pub outages: Outages,
+    pub(crate) translator: Translator,
     pub timeline: Timeline,
     pub coverage: Coverage,
     pub consoles: Consoles,
@@ -231,6 +234,7 @@ impl Observer {
             reader_copies: Default::default(),
             clients: Clients::new(scenario),
             outages: Outages::default(),
+            translator: Translator::default(),
             timeline: Timeline::new(scenario),
             coverage: Coverage::default(),
             consoles: Consoles::new(),

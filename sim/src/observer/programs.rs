@@ -17,6 +17,7 @@ use world::intercept::{Action, Api, Hit, Receiver};
 use world::{SimEvent, SimEventKind, SimTime, World};
 
 use super::subscriber::{Observed, Subscriber};
+use super::translator::Translator;
 use super::{ClientRole, Clients, Observer, Role};
 
 /// The state of the verdict on programs. A scenario without programs has none.
@@ -101,13 +102,14 @@ pub(super) struct ProgramWatcher<'a> {
     pub clients: &'a mut Clients,
     pub checkers: &'a mut Checkers,
     pub outages: &'a mut Outages,
+    pub translator: &'a mut Translator,
 }
 
 impl Subscriber for ProgramWatcher<'_> {
     #[inline(always)]
     fn on_event(&mut self, event: &Observed<'_>) {
         if let Some(verdicts) = self.verdicts {
-            watch(verdicts, self.clients, self.checkers, self.outages, event);
+            watch(verdicts, self.clients, self.checkers, self.outages, self.translator, event);
         }
     }
 
@@ -127,6 +129,7 @@ fn watch(
     clients: &mut Clients,
     checkers: &mut Checkers,
     outages: &mut Outages,
+    translator: &mut Translator,
     event: &Observed<'_>,
 ) {
     let (at, process) = (event.sim_event.at, &event.process.name);
@@ -160,13 +163,7 @@ fn watch(
             });
             effects.reads.into_iter().for_each(|read| checkers.on_program_read(read));
 
-            match (event.world, kind) {
-                (Some(world), SimEventKind::Proc(change)) => {
-                    outages.on_program_lifecycle(world, &verdicts.scenario, event.proc, change)
-                }
-                (Some(world), _) => outages.on_program_traffic(world, at, event.proc, &effects.traffic),
-                (None, _) => {}
-            }
+            translator.on_event(outages, &verdicts.scenario, event, &effects.traffic);
         }
         _ => {}
     }

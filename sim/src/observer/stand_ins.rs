@@ -19,9 +19,10 @@ use std::sync::Arc;
 
 use client::config::ProducerConfig;
 use client::{
-    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, Receipt, ReportedError, ResetReason,
-    SubmittedMessage, TopicEpoch, TopicPartition,
+    ClientEvent, MessageId, Polled, PolledRecord, ReportedError, ResetReason, SubmittedMessage, TopicEpoch,
+    TopicPartition,
 };
+use history::messages::{batch_acked, batch_failed};
 use scenario::{Client, ClientKind, Scenario};
 use wire::ErrorCode;
 use wire::sans_io::{Instant, Nanos};
@@ -96,8 +97,9 @@ impl Observer {
         };
 
         for event in &events {
-            let Observer { outages, clients, recorder, export, .. } = self;
-            MessageCounter { outages, clients, recorder, export }.on_client_event(at, role, event);
+            let Observer { outages, translator, clients, recorder, export, .. } = self;
+            MessageCounter { outages, translator, clients, recorder, export }
+                .on_client_event(at, role, event);
             self.clients.counter(&mut self.checkers).on_client_event(at, role, event);
             Subscriber::on_client_event(&mut self.outages, at, role, event);
 
@@ -162,26 +164,13 @@ impl ProducerStandIn {
                 ClientEvent::MessagesMade { topic, first: number, count: 1, due, linger: self.linger }
             }
             // Only the checkers need the offset and the receipt, and they take both from the frames.
-            ["acked", _, partition] => ClientEvent::BatchAcked {
-                partition: TopicPartition { topic, partition: partition.parse().ok()? },
-                base_offset: -1,
-                receipt: Receipt { broker: -1, sent: now, acks: 0, is_retry: false, is_transactional: false },
-                records,
-            },
+            ["acked", _, partition] => {
+                batch_acked(TopicPartition { topic, partition: partition.parse().ok()? }, now, records)
+            }
             ["failed", _, partition, code] => {
                 let partition = Some(partition.parse::<i32>().ok()?).filter(|index| *index >= 0);
-                let error = error_code(code)?;
                 // An application does not learn whether an attempt has reached the broker.
-                let fate =
-                    if partition.is_some() { FailureOutcome::Indefinite } else { FailureOutcome::Failed };
-                ClientEvent::BatchFailed {
-                    topic,
-                    partition,
-                    error,
-                    message: error.message().to_owned(),
-                    fate,
-                    records,
-                }
+                batch_failed(topic, partition, error_code(code)?, partition.is_some(), records)
             }
             _ => return None,
         })

@@ -129,6 +129,7 @@ macro_rules! for_each_subscriber {
             $observer.damage,
             $crate::observer::messages::MessageCounter {
                 outages: &mut $observer.outages,
+                translator: &$observer.translator,
                 clients: &mut $observer.clients,
                 recorder: &mut $observer.recorder,
                 export: &mut $observer.export,
@@ -148,6 +149,7 @@ macro_rules! for_each_subscriber {
                 clients: &mut $observer.clients,
                 checkers: &mut $observer.checkers,
                 outages: &mut $observer.outages,
+                translator: &mut $observer.translator,
             },
             $observer.mirrors,
             $observer.node_events,

@@ -26,9 +26,12 @@ impl ScenarioRunner {
 
     #[inline(never)]
     fn sample_outages(&mut self, world: &World) {
-        // The view borrows the whole runner, of which the outages are a part.
+        // The view borrows the whole runner, of which these two are parts.
         let mut outages = std::mem::take(&mut self.observer.outages);
+        let mut translator = std::mem::take(&mut self.observer.translator);
+        translator.sample(&mut outages, self, world);
         outages.sample(self, world);
+        self.observer.translator = translator;
         self.observer.outages = outages;
     }
 
@@ -69,7 +72,7 @@ impl ScenarioRunner {
     pub(super) fn unseen_wait_of(&self, program: &str, now: SimTime) -> Option<String> {
         let processes = self.scenario.clients.iter().find(|client| client.name == program)?.processes();
         let outages = &self.observer.outages;
-        let unseen = outages.longest_unseen_wait(&processes)?;
+        let unseen = self.observer.translator.longest_unseen_wait(&processes)?;
 
         let seen = outages.longest(now, |process, _| processes.iter().any(|name| name == process));
         (unseen.seconds() >= seen + MIN_UNSEEN_SECONDS)

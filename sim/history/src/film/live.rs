@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use checkers::Violation;
-use checkers::program::{Operations, Outcome};
+use checkers::program::{Operations, Outcome, SendOperation};
+use client::{ClientEvent, SubmittedMessage};
 use reports::{Tone, VerbKind};
 use scenario::{BROKER_PORT, ClusterId};
 use wire::sans_io::ConnId;
 use wire::sans_io::Nanos;
 use wire::{Reader, Rope};
-use world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
+use world::{CapturedFrame, ProcId, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
+use crate::messages::{MessageHistory, batch_acked};
 use crate::outage::Outages;
 use crate::run::{Fault, RunHistory};
 
@@ -150,11 +152,7 @@ impl LiveFilm {
             self.builder.messages.0.entry(proc).or_default().push(message);
 
             if let Some(at) = send.completed.filter(|_| matches!(send.outcome, Outcome::Acknowledged)) {
-                let proc = world::ProcId(proc);
-                outages.watch_messages(proc, &send.process);
-                let numbers =
-                    outages.on_messages_due(proc, &send.partition.topic, None, send.sent, Nanos::ZERO, 1);
-                outages.on_messages_acked(at, proc, &send.partition, numbers);
+                add_acked(&mut outages, ProcId(proc), send, at);
             }
         }
         let mut polls: Vec<_> = operations.polls.iter().collect();
@@ -168,4 +166,17 @@ impl LiveFilm {
         }
         self.builder.complete(end, history, &outages, findings.map(|it| (ClusterId::FIRST, it)))
     }
+}
+
+/// Reports a message that was acknowledged at a time, as a simulated producer would.
+fn add_acked(outages: &mut Outages, proc: ProcId, send: &SendOperation, at: SimTime) {
+    outages.watch_messages(proc, &send.process);
+    let first = outages.messages(proc).map_or(0, MessageHistory::next_number);
+    let (topic, due) = (send.partition.topic.clone(), send.sent.mono());
+
+    let made = ClientEvent::MessagesMade { topic, first, count: 1, due, linger: Nanos::ZERO };
+    let acked =
+        batch_acked(send.partition.clone(), due, Arc::new([SubmittedMessage { number: first, at: due }]));
+    outages.on_producer_event(send.sent, proc, &made, |_, _| {});
+    outages.on_producer_event(at, proc, &acked, |_, _| {});
 }

@@ -16,8 +16,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use client::event::TransactionEnd;
-use client::{FailureOutcome, SubmittedMessage, TopicPartition};
-use wire::sans_io::Nanos;
+use client::{ClientEvent, FailureOutcome, Receipt, SubmittedMessage, TopicPartition};
+use wire::ErrorCode;
+use wire::sans_io::{Instant, Nanos};
 use world::SimTime;
 
 const NO_PARTITION: i32 = -1;
@@ -153,8 +154,8 @@ impl MessageHistory {
         }
     }
 
-    pub(crate) fn set_partition(&mut self, numbers: Range<u64>, partition: i32) {
-        self.update(numbers, |entry| entry.partition = partition);
+    pub(crate) fn set_partition(&mut self, number: u64, partition: i32) {
+        self.update(std::iter::once(number), |entry| entry.partition = partition);
     }
 
     #[inline]
@@ -193,7 +194,7 @@ impl MessageHistory {
     }
 
     /// Ends waits without an outcome.
-    pub(crate) fn withdraw(&mut self, numbers: Range<u64>) {
+    pub(crate) fn withdraw(&mut self, numbers: impl Iterator<Item = u64>) {
         self.end_waits(numbers, MessageState::Settled);
     }
 
@@ -329,6 +330,27 @@ impl MessageHistory {
         // An invariant asks this at each acknowledgement, so only the shorter side is counted.
         if before.len() < after.len() { count(before) } else { self.waiting_count - count(after) }
     }
+}
+
+/// Returns an acknowledgement without its offset and its receipt. This history needs neither.
+pub fn batch_acked(
+    partition: TopicPartition,
+    sent: Instant,
+    records: Arc<[SubmittedMessage]>,
+) -> ClientEvent {
+    let receipt = Receipt { broker: -1, sent, acks: 0, is_retry: false, is_transactional: false };
+    ClientEvent::BatchAcked { partition, base_offset: -1, receipt, records }
+}
+
+pub fn batch_failed(
+    topic: Arc<str>,
+    partition: Option<i32>,
+    error: ErrorCode,
+    maybe_appended: bool,
+    records: Arc<[SubmittedMessage]>,
+) -> ClientEvent {
+    let fate = if maybe_appended { FailureOutcome::Indefinite } else { FailureOutcome::Failed };
+    ClientEvent::BatchFailed { topic, partition, error, message: error.message().to_owned(), fate, records }
 }
 
 #[inline(always)]

@@ -10,8 +10,8 @@
 mod calls;
 mod cause;
 mod hindsight;
+mod inference;
 mod interval;
-mod programs;
 mod readers;
 mod view;
 mod waits;
@@ -30,19 +30,19 @@ use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
 use crate::run::{Failure, RunHistory};
 use calls::BlockingCall;
-pub use cause::{Awaited, TimerKind, WaitKind};
+pub use cause::{Awaited, CauseTrail, OutsideView, TimerKind, WaitKind};
 use cause::{Chain, Diagnosis};
 pub(crate) use cause::{Countdown, PresentWait};
+pub use inference::{Inference, PastWait, Subscription};
 use interval::{Interval, Log};
-pub use programs::UnseenWait;
 use readers::Readers;
 pub use view::RunView;
 use view::Sources;
 use writers::Writers;
 
 /// The shortest wait that is an outage.
-const MIN_OUTAGE: Nanos = Nanos::from_secs(1);
-const SAMPLE_INTERVAL: Nanos = Nanos::from_millis(250);
+pub const MIN_OUTAGE: Nanos = Nanos::from_secs(1);
+pub const SAMPLE_INTERVAL: Nanos = Nanos::from_millis(250);
 /// The number of client processes from which the cause of an outage is looked up less often.
 const MANY_CLIENTS: usize = 16;
 
@@ -53,7 +53,6 @@ pub struct Outages {
     /// `None` while no client runs.
     next_sample: Option<SimTime>,
     detector: Detector,
-    programs: programs::ProgramProcesses,
 }
 
 /// The parts of one cluster that a film shows.
@@ -359,10 +358,7 @@ impl Outages {
 
     /// Opens and closes outages, and looks up the causes of those that are open.
     pub fn sample(&mut self, run: &dyn RunView, world: &World) {
-        for proc in self.history.take_new_failures() {
-            self.diagnose_failure(run, world, proc);
-        }
-        self.sample_programs(run, world);
+        self.diagnose_failures(run, world);
         let may_open = self.may_open();
         let detector = &mut self.detector;
         detector.sample(Sources { run, world, history: &self.history }, may_open);
@@ -372,6 +368,21 @@ impl Outages {
             }
         }
         self.next_sample = (!detector.clients.is_empty()).then(|| world.now() + SAMPLE_INTERVAL);
+    }
+
+    /// Returns the state of a cluster at the present sample. Call it before [`Outages::sample`].
+    pub fn outside_view<'a>(
+        &'a mut self,
+        run: &'a dyn RunView,
+        world: &'a World,
+        cluster: ClusterId,
+    ) -> OutsideView<'a> {
+        // The failure of a node can be a link in any chain.
+        self.diagnose_failures(run, world);
+        OutsideView::new(
+            Diagnosis::new(Sources { run, world, history: &self.history }, cluster),
+            self.may_open(),
+        )
     }
 
     /// Returns the first chain that leads from one of these states to a step or a setting, or else nothing. The times of
@@ -429,6 +440,12 @@ impl Outages {
         // A paused process does not act on its timers.
         all.retain(|it| it.deadline > world.now().mono() && world.state(it.owner) != ProcState::Paused);
         all
+    }
+
+    fn diagnose_failures(&mut self, run: &dyn RunView, world: &World) {
+        for proc in self.history.take_new_failures() {
+            self.diagnose_failure(run, world, proc);
+        }
     }
 
     /// Finds the causes of a process's failure while they still hold.

@@ -1,8 +1,8 @@
-//! What the frames of a program show about the waits of its messages. Its outages are found from these facts.
+//! What the frames of a program show about the waits of its messages. A translator makes client events of these facts.
 
-use std::ops::Range;
 use std::sync::Arc;
 
+use client::{ClientEvent, TopicEpoch};
 use wire::sans_io::{ConnId, Nanos};
 use wire::{ApiKey, ErrorCode, TopicPartition};
 
@@ -47,7 +47,9 @@ pub enum Traffic {
     Fetching(SentFetch),
     Fetched {
         conn: ConnId,
-        partitions: Vec<FetchAnswer>,
+        refused: Vec<TopicPartition>,
+        /// `RecordsBuffered` for each partition that has records.
+        received: Vec<ClientEvent>,
     },
 }
 
@@ -86,13 +88,6 @@ pub struct SentFetch {
     pub forgotten: Option<Vec<TopicPartition>>,
 }
 
-#[derive(Clone, Debug)]
-pub struct FetchAnswer {
-    pub partition: TopicPartition,
-    pub error: ErrorCode,
-    pub offsets: Option<Range<i64>>,
-}
-
 impl Traffic {
     pub(super) fn sent(request: RequestId, attempt: &Attempt, reads: &Reads) -> Traffic {
         let messages = attempt.records.iter().map(|record| {
@@ -111,12 +106,13 @@ impl Traffic {
     }
 
     pub(super) fn fetched(conn: ConnId, partitions: &[FetchedPartition]) -> Traffic {
-        let answers = partitions.iter().map(|data| FetchAnswer {
-            partition: data.partition.clone(),
-            error: data.error,
-            offsets: data.offsets(),
+        let refused =
+            partitions.iter().filter(|data| data.error.is_error()).map(|data| data.partition.clone());
+        let received = partitions.iter().filter_map(|data| {
+            let (partition, offsets) = (data.partition.clone(), data.offsets()?);
+            Some(ClientEvent::RecordsBuffered { partition, epoch: TopicEpoch::UNKNOWN, offsets })
         });
-        Traffic::Fetched { conn, partitions: answers.collect() }
+        Traffic::Fetched { conn, refused: refused.collect(), received: received.collect() }
     }
 
     /// Returns what the error of a heartbeat or a commit says about the consumer's membership, if anything.

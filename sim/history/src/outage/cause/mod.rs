@@ -24,6 +24,7 @@ mod last_requests;
 mod membership;
 mod network;
 mod node;
+mod outside;
 mod pace;
 mod partition;
 mod present;
@@ -54,6 +55,7 @@ pub use awaited::Awaited;
 pub(super) use consumer::{Backlog, LostPosition, Unread};
 pub(crate) use countdowns::Countdown;
 pub use countdowns::TimerKind;
+pub use outside::{CauseTrail, OutsideView};
 pub(crate) use present::PresentWait;
 pub use present::WaitKind;
 

@@ -50,26 +50,6 @@ impl<'a> Diagnosis<'a> {
         self.ago(AFTERMATH)
     }
 
-    pub(in crate::outage) fn partitions_of_topic(&self, topic: &std::sync::Arc<str>) -> Vec<TopicPartition> {
-        (0..self.partition_count(topic))
-            .map(|partition| TopicPartition { topic: topic.clone(), partition })
-            .collect()
-    }
-
-    /// Returns true if a process can exchange no request with a partition's leader.
-    pub(in crate::outage) fn is_out_of_reach(&self, proc: ProcId, at: &TopicPartition) -> bool {
-        let Some(leader) = self.leader_of(at) else { return true };
-        let own = self.world.host_of(proc);
-        let other = self.world.host_of(leader);
-        let links = self.world.links();
-        links.blocked(own, other) || links.blocked(other, own) || self.unavailable(at).is_some()
-    }
-
-    /// Returns true if a broker responds to requests.
-    pub(in crate::outage) fn is_serving(&self, broker: i32) -> bool {
-        self.node_proc(broker).is_some_and(|proc| self.not_serving(proc).is_none())
-    }
-
     /// Explains a partition whose leader does not serve it.
     pub(super) fn unavailable(&self, at: &TopicPartition) -> Option<Chain> {
         let Some(state) = self.partition_state(at) else {

@@ -39,15 +39,6 @@ impl Diagnosis<'_> {
             .unwrap_or_else(Chain::unknown)
     }
 
-    /// Explains a program whose messages for a partition have been waiting since a time. Its timers cannot be seen.
-    pub(crate) fn program_wait(&self, proc: ProcId, at: &TopicPartition, since: SimTime) -> Chain {
-        (self.not_running(proc))
-            .or_else(|| self.held_by_intercept(proc, since))
-            .or_else(|| self.not_writable(at))
-            .or_else(|| self.out_of_touch(proc, self.replicas_of(at), since))
-            .unwrap_or_else(Chain::unknown)
-    }
-
     /// Explains a batch that has just failed, if its error has a cause of its own. A timeout has that of the wait.
     pub(in crate::outage) fn own_error(&self, proc: ProcId, failed: &FailedBatch) -> Option<Chain> {
         let too_few = || {

@@ -1,23 +1,24 @@
-//! Feeds the readers from the scenario's simulated consumers and from Kafka's tools.
+//! Follows the events of consumers, and finds the subscriptions of the scenario's consumers and of Kafka's tools.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use client::config::Isolation;
 use client::consumer::Consumer;
-use client::{ClientEvent, Polled, Process, TopicPartition};
+use client::{ClientEvent, Polled, Process, TopicEpoch, TopicPartition};
 use scenario::ClientKind;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime, World};
 
 use super::cursor::{Delivery, ReadCursor, overlap};
-use super::reader::Reader;
-use super::{MemberId, Membership, Readers};
+use super::reader::{Member, Reader};
+use super::{MemberId, Readers};
+use crate::outage::Subscription;
 use crate::outage::cause::{Diagnosis, LostPosition};
 use crate::outage::view::Sources;
 
 impl Readers {
-    /// Returns the member that a simulated client or a tool is.
+    /// Returns the member that a process with exactly one consumer is.
     #[inline(always)]
     pub fn member_of(&self, proc: ProcId) -> Option<MemberId> {
         *self.clients.get(proc.0 as usize)?
@@ -39,26 +40,26 @@ impl Readers {
             }
             _ => return,
         };
-        let member =
-            self.join_as_client(diagnosis, proc, at, group.filter(|_| !topics.is_empty()).map(Arc::from));
-        self.readers[member.reader].members[member.index].is_transactional =
-            matches!(kind, Some(ClientKind::Transactional { .. }));
-        for topic in topics {
-            self.subscribe(member, at, &topic.as_str().into());
-        }
-        for (topic, number) in partitions {
-            self.assign(member, at, &TopicPartition::new(topic.as_str(), *number));
-        }
+        let subscription = Subscription {
+            group: group.filter(|_| !topics.is_empty()).map(Arc::from),
+            topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
+            partitions: partitions
+                .iter()
+                .map(|(topic, number)| TopicPartition::new(topic.as_str(), *number))
+                .collect(),
+            ..Subscription::new(diagnosis.scenario.cluster.id, diagnosis.qualify(""))
+        };
+        let member = self.add_consumer(at, proc, diagnosis.name(proc), &subscription);
+        // A transactional client reports a poll only when it has processed the records.
+        member.awaits_polled = matches!(kind, Some(ClientKind::Consumer { .. }));
     }
 
     /// Takes from a running consumer what no event tells: its isolation level, and what a tool has chosen to read.
     pub fn inspect(&mut self, sources: Sources<'_>, proc: ProcId, consumer: &Consumer) {
         let known = self.member_of(proc);
         let Some(member) = known.or_else(|| self.add_command(sources, proc, consumer)) else { return };
-        if consumer.config().isolation == Isolation::ReadCommitted {
-            self.read_committed(member);
-        }
-        let reader = &self.readers[member.reader];
+        let reader = &mut self.readers[member.reader];
+        reader.reads_committed |= consumer.config().isolation == Isolation::ReadCommitted;
         if !reader.members[member.index].is_command {
             return;
         }
@@ -80,27 +81,28 @@ impl Readers {
         let (started, _) = sources.history.process(proc).start?;
         let diagnosis = Diagnosis::new(sources, sources.run.cluster_of(proc));
         let group = consumer.config().group.clone().filter(|_| consumer.is_subscribed());
-        let member = self.join_as_client(&diagnosis, proc, started, group);
-        self.readers[member.reader].members[member.index].is_command = true;
-        Some(member)
+        let subscription =
+            Subscription { group, ..Subscription::new(diagnosis.scenario.cluster.id, diagnosis.qualify("")) };
+
+        let member = self.add_consumer(started, proc, diagnosis.name(proc), &subscription);
+        member.is_command = true;
+        member.awaits_polled = true;
+        self.member_of(proc)
     }
 
-    fn join_as_client(
+    /// Adds a process that has exactly one consumer.
+    fn add_consumer(
         &mut self,
-        diagnosis: &Diagnosis<'_>,
-        proc: ProcId,
         at: SimTime,
-        group: Option<Arc<str>>,
-    ) -> MemberId {
-        let cluster = diagnosis.scenario.cluster.id;
-        let cluster_prefix = &diagnosis.qualify("");
-        let member =
-            self.join(at, Membership { proc, name: diagnosis.name(proc), cluster, cluster_prefix, group });
-
+        proc: ProcId,
+        name: &str,
+        subscription: &Subscription,
+    ) -> &mut Member {
+        let member = self.on_subscription(at, proc, name, subscription);
         let index = proc.0 as usize;
         self.clients.resize(self.clients.len().max(index + 1), None);
         self.clients[index] = Some(member);
-        member
+        &mut self.readers[member.reader].members[member.index]
     }
 
     #[inline(never)]
@@ -128,21 +130,50 @@ impl Readers {
 
     /// Handles an event other than a poll. Returns true if a position was lost, whose cause must be looked up at once.
     pub fn on_client_event(&mut self, at: SimTime, proc: ProcId, event: &ClientEvent) -> bool {
-        let Some(member) = self.member_of(proc) else { return false };
+        if let Some(member) = self.member_of(proc) {
+            return self.on_member_event(at, proc, member, event);
+        }
+        let mut is_lost = false;
+        for member in self.members_concerned(proc, event) {
+            is_lost |= self.on_member_event(at, proc, member, event);
+        }
+        is_lost
+    }
+
+    /// Returns the members that an event is about, if its process can have any number of consumers.
+    fn members_concerned(&self, proc: ProcId, event: &ClientEvent) -> Vec<MemberId> {
+        let is_concerned: &dyn Fn(&Reader, &Member) -> bool = match event {
+            ClientEvent::PartitionsAssigned { group, .. } | ClientEvent::PartitionsRevoked { group, .. } => {
+                &move |reader, _| reader.group.as_ref() == Some(group)
+            }
+            ClientEvent::RecordsBuffered { partition, .. } | ClientEvent::PositionReset { partition, .. } => {
+                &move |_, member| member.wants(partition)
+            }
+            _ => return Vec::new(),
+        };
+        let members = self.readers.iter().enumerate().filter_map(|(number, reader)| {
+            let index = reader.members.iter().position(|it| it.proc == proc && is_concerned(reader, it))?;
+            Some(MemberId { reader: number, index })
+        });
+        members.collect()
+    }
+
+    fn on_member_event(&mut self, at: SimTime, proc: ProcId, member: MemberId, event: &ClientEvent) -> bool {
         match event {
-            // The messages of a consumer that commits first go on waiting during that commit.
             ClientEvent::RecordsBuffered { partition, epoch, offsets }
-                if self.readers[member.reader].members[member.index].is_transactional =>
+                if !self.readers[member.reader].members[member.index].awaits_polled =>
             {
-                let cluster = self.readers[member.reader].cluster;
-                let log = self.logs.log(&mut self.readers, cluster, partition);
-                let count = |within: &Range<i64>| overlap(within, offsets);
-                let delivery = Delivery { end: offsets.end, count: &count, processed_at: at };
-                log.deliver(&mut self.readers, member, at, partition, epoch, delivery);
+                self.receive(member, at, partition, epoch, offsets);
             }
             ClientEvent::RecordsPrinted { partition, offsets } => {
                 for run in offsets.chunk_by(|a, b| a + 1 == *b) {
-                    self.receive(member, at, partition, run[0]..run[run.len() - 1] + 1);
+                    self.receive(
+                        member,
+                        at,
+                        partition,
+                        &TopicEpoch::UNKNOWN,
+                        &(run[0]..run[run.len() - 1] + 1),
+                    );
                 }
             }
             ClientEvent::PartitionsAssigned { partitions, .. } => {
@@ -171,6 +202,21 @@ impl Readers {
             _ => {}
         }
         false
+    }
+
+    fn receive(
+        &mut self,
+        member: MemberId,
+        at: SimTime,
+        partition: &TopicPartition,
+        epoch: &TopicEpoch,
+        offsets: &Range<i64>,
+    ) {
+        let cluster = self.readers[member.reader].cluster;
+        let log = self.logs.log(&mut self.readers, cluster, partition);
+        let count = |within: &Range<i64>| overlap(within, offsets);
+        let delivery = Delivery { end: offsets.end, count: &count, processed_at: at };
+        log.deliver(&mut self.readers, member, at, partition, epoch, delivery);
     }
 }
 

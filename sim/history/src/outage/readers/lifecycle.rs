@@ -70,12 +70,13 @@ impl Readers {
         }
     }
 
-    /// Notes that a member wants no more messages, although its process may go on.
-    pub fn leave(&mut self, member: MemberId, at: SimTime) {
+    /// Takes from a member the partitions that it wants no longer, although its process may go on.
+    pub(super) fn release_unwanted(&mut self, member: MemberId, at: SimTime) {
         let reader = &mut self.readers[member.reader];
-        reader.members[member.index].topics.clear();
         for cursor in self.logs.cursors_of(member.reader).filter(|it| it.owner == Some(member.index)) {
-            cursor.set_owner(reader, at, None);
+            if !reader.members[member.index].wants(&cursor.partition) {
+                cursor.set_owner(reader, at, None);
+            }
         }
         self.update_wanted(member.reader, at);
     }

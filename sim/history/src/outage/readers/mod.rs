@@ -9,7 +9,7 @@
 //! and behind on another, the chain of causes explains the stall. If a reader never gets the messages from before its
 //! first start, their offsets are counted, which can include transaction markers and compacted messages.
 //!
-//! This file has the calls that every kind of consumer makes, and `clients` makes them for simulated clients and tools.
+//! This file follows what each member wants to read, and `clients` follows its events.
 //! `logs` begins the waits, and `cursor` ends them and decides which are late. `sample` looks up their causes.
 
 mod clients;
@@ -23,16 +23,14 @@ mod sample;
 #[cfg(test)]
 mod tests;
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use client::{TopicEpoch, TopicPartition};
+use client::TopicPartition;
 use reports::OutageReport;
-use scenario::ClusterId;
 use world::{ProcId, SimTime};
 
+use super::Subscription;
 use super::interval::Log;
-use cursor::{Delivery, overlap};
 use logs::LeaderLogs;
 use reader::{Member, Reader};
 
@@ -40,7 +38,7 @@ use reader::{Member, Reader};
 pub(super) struct Readers {
     readers: Vec<Reader>,
     logs: LeaderLogs,
-    /// The member that each simulated client or tool is, by the id of its process.
+    /// The member that each process with exactly one consumer is, by its id.
     clients: Vec<Option<MemberId>>,
     /// The processes that have started since the last sample, and still run.
     started: Vec<(ProcId, SimTime)>,
@@ -52,17 +50,6 @@ pub(super) struct Readers {
     watched_until: Option<SimTime>,
 }
 
-/// A process that begins to consume.
-pub(super) struct Membership<'a> {
-    pub proc: ProcId,
-    pub name: &'a str,
-    pub cluster: ClusterId,
-    /// The prefix of topics and groups, if the scenario has several clusters.
-    pub cluster_prefix: &'a str,
-    /// `None` if the process assigns its partitions itself.
-    pub group: Option<Arc<str>>,
-}
-
 /// A process as a part of one reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MemberId {
@@ -71,35 +58,57 @@ pub(super) struct MemberId {
 }
 
 impl Readers {
+    /// Sets what a process wants to read for one reader. Returns its member.
+    pub fn on_subscription(
+        &mut self,
+        at: SimTime,
+        proc: ProcId,
+        name: &str,
+        subscription: &Subscription,
+    ) -> MemberId {
+        let Subscription { topics, partitions, reads_committed, .. } = subscription;
+        let id = self.join(at, proc, name, subscription);
+        let reader = &mut self.readers[id.reader];
+        reader.reads_committed |= reads_committed;
+
+        let member = &mut reader.members[id.index];
+        let wants_less = member.topics.iter().any(|topic| !topics.contains(topic))
+            || member.partitions.iter().any(|partition| !partitions.contains(partition));
+        member.topics.retain(|topic| topics.contains(topic));
+        member.partitions.clone_from(partitions);
+        if wants_less {
+            self.release_unwanted(id, at);
+        }
+
+        topics.iter().for_each(|topic| self.subscribe(id, at, topic));
+        partitions.iter().for_each(|partition| self.assign(id, at, partition));
+        id
+    }
+
     /// Adds a process to its reader, unless it is a member already.
-    pub fn join(&mut self, at: SimTime, membership: Membership<'_>) -> MemberId {
+    fn join(&mut self, at: SimTime, proc: ProcId, name: &str, subscription: &Subscription) -> MemberId {
         let is_its_own = |reader: &Reader| {
-            reader.cluster == membership.cluster
-                && reader.group == membership.group
-                && (reader.group.is_some() || reader.members[0].proc == membership.proc)
+            reader.cluster == subscription.cluster
+                && reader.group == subscription.group
+                && (reader.group.is_some() || reader.members[0].proc == proc)
         };
         let reader = self.readers.iter().position(is_its_own).unwrap_or_else(|| {
-            self.readers.push(Reader::new(at, &membership));
+            self.readers.push(Reader::new(at, subscription));
             self.readers.len() - 1
         });
 
         let members = &mut self.readers[reader].members;
-        if let Some(index) = members.iter().position(|member| member.proc == membership.proc) {
+        if let Some(index) = members.iter().position(|member| member.proc == proc) {
             return MemberId { reader, index };
         }
         let member = MemberId { reader, index: members.len() };
-        members.push(Member::new(membership.proc, membership.name));
+        members.push(Member::new(proc, name));
         self.start(member, at);
         member
     }
 
-    /// Notes that a member gets no aborted messages.
-    pub fn read_committed(&mut self, member: MemberId) {
-        self.readers[member.reader].reads_committed = true;
-    }
-
     /// Lets the messages of all partitions of a topic wait for a member's reader, whoever has those partitions.
-    pub fn subscribe(&mut self, member: MemberId, at: SimTime, topic: &Arc<str>) {
+    fn subscribe(&mut self, member: MemberId, at: SimTime, topic: &Arc<str>) {
         let reader = &mut self.readers[member.reader];
         let topics = &mut reader.members[member.index].topics;
         if topics.contains(topic) {
@@ -114,7 +123,7 @@ impl Readers {
     }
 
     /// Makes a member the owner of a partition, if that exists.
-    pub fn assign(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
+    fn assign(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
         let reader = &mut self.readers[member.reader];
         let Some(log) = self.logs.existing(reader.cluster, partition) else { return };
         let cursor = log.cursor(member.reader, partition);
@@ -130,7 +139,7 @@ impl Readers {
         }
     }
 
-    pub fn revoke(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
+    fn revoke(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition) {
         let reader = &mut self.readers[member.reader];
         let Some(log) = self.logs.existing(reader.cluster, partition) else { return };
         let cursor = log.cursor(member.reader, partition);
@@ -142,29 +151,6 @@ impl Readers {
         let is_wanted = reader.subscribes_to(&partition.topic);
         cursor.set_wanted(reader, at, is_wanted);
         cursor.set_owner(reader, at, None);
-    }
-
-    /// Notes that a member wants a partition from `offset` on.
-    pub fn seek(&mut self, member: MemberId, at: SimTime, partition: &TopicPartition, offset: i64) {
-        let reader = &mut self.readers[member.reader];
-        // An offset beyond the log skips nothing: the leader refuses it.
-        if let Some(log) = self.logs.existing(reader.cluster, partition).filter(|log| offset <= log.end) {
-            log.cursor(member.reader, partition).seek(reader, at, offset);
-        }
-    }
-
-    /// Notes that a member has got the records at these offsets.
-    pub fn receive(
-        &mut self,
-        member: MemberId,
-        at: SimTime,
-        partition: &TopicPartition,
-        offsets: Range<i64>,
-    ) {
-        let Some(log) = self.logs.existing(self.readers[member.reader].cluster, partition) else { return };
-        let count = |within: &Range<i64>| overlap(within, &offsets);
-        let delivery = Delivery { end: offsets.end, count: &count, processed_at: at };
-        log.deliver(&mut self.readers, member, at, partition, &TopicEpoch::UNKNOWN, delivery);
     }
 
     /// Notes the end of the last step. What the runner then does to clients and nodes begins no outage.

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use client::TopicPartition;
 use reports::{OutageKind, OutageReport};
 use scenario::ClusterId;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::Membership;
 use super::resets::Resets;
-use crate::outage::MIN_OUTAGE;
 use crate::outage::cause::{Backlog, Chain};
 use crate::outage::interval::{Interval, Log, Subject};
 use crate::outage::waits::MergedWaits;
+use crate::outage::{MIN_OUTAGE, Subscription};
 
 /// The time that a new group may take for its first rebalances. With KIP-848, a partition can need two heartbeats of five
 /// seconds to reach its member.
@@ -56,10 +56,13 @@ pub(super) struct Member {
     pub presence: Presence,
     /// A command is never started again, and only its consumer knows what it reads.
     pub is_command: bool,
-    /// A transactional client reports a poll only when it has processed the records.
-    pub is_transactional: bool,
+    /// True if messages wait until `Polled`, as during the commit of a consumer that commits first. Otherwise they wait
+    /// until `RecordsBuffered`.
+    pub awaits_polled: bool,
     /// The topics that it subscribes to.
     pub topics: Vec<Arc<str>>,
+    /// The partitions that it assigns to itself.
+    pub partitions: Vec<TopicPartition>,
     /// The time that it will have spent processing at `busy_until`.
     processing: Nanos,
     busy_until: SimTime,
@@ -81,11 +84,16 @@ impl Member {
             name: name.into(),
             presence: Presence::Gone,
             is_command: false,
-            is_transactional: false,
+            awaits_polled: false,
             topics: Vec::new(),
+            partitions: Vec::new(),
             processing: Nanos::ZERO,
             busy_until: SimTime::ZERO,
         }
+    }
+
+    pub fn wants(&self, partition: &TopicPartition) -> bool {
+        self.topics.contains(&partition.topic) || self.partitions.contains(partition)
     }
 
     /// Records a time of processing, which may overlap the previous one.
@@ -111,10 +119,10 @@ impl Member {
 }
 
 impl Reader {
-    pub fn new(at: SimTime, first: &Membership<'_>) -> Reader {
+    pub fn new(at: SimTime, first: &Subscription) -> Reader {
         Reader {
             cluster: first.cluster,
-            cluster_prefix: first.cluster_prefix.to_owned(),
+            cluster_prefix: first.cluster_prefix.clone(),
             group: first.group.clone(),
             members: Vec::new(),
             reads_committed: false,

@@ -173,7 +173,7 @@ impl Reader {
                 .is_some_and(|client| matches!(client.kind, scenario::ClientKind::Program(_)))
         };
         if let Some(program) = owner.filter(is_program) {
-            return diagnosis.program_wait(program, &cursor.partition, since);
+            return diagnosis.opaque_wait(program, &cursor.partition, since);
         }
 
         let unread = Unread {

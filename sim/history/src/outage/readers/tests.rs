@@ -1,9 +1,12 @@
 //! Histories of one partition and one group, with times in milliseconds.
 
+use std::ops::Range;
+
 use broker_core::event::{BatchMark, Event};
 use client::event::{EpochStarts, PolledRecord};
-use client::{MessageId, Polled, TopicEpoch};
+use client::{ClientEvent, MessageId, Polled, ResetReason, TopicEpoch};
 use reports::OutageKind::{self, Behind, Stalled};
+use scenario::ClusterId;
 use wire::sans_io::Nanos;
 use world::ProcEvent;
 
@@ -19,6 +22,14 @@ fn ms(millis: u64) -> SimTime {
 
 fn orders() -> TopicPartition {
     TopicPartition::new("orders", 0)
+}
+
+fn subscription(group: &str) -> Subscription {
+    Subscription {
+        group: Some(group.into()),
+        topics: vec![orders().topic],
+        ..Subscription::new(CLUSTER, String::new())
+    }
 }
 
 fn batch(epoch: i32, offsets: Range<i64>) -> BatchMark {
@@ -37,12 +48,7 @@ fn batch(epoch: i32, offsets: Range<i64>) -> BatchMark {
 impl Readers {
     fn subscribed() -> Readers {
         let mut readers = Readers { clients: vec![Some(MEMBER)], ..Readers::default() };
-        let group = Some("billing".into());
-        readers.join(
-            ms(0),
-            Membership { proc: PROC, name: "reader", cluster: CLUSTER, cluster_prefix: "", group },
-        );
-        readers.subscribe(MEMBER, ms(0), &orders().topic);
+        readers.on_subscription(ms(0), PROC, "reader", &subscription("billing"));
         readers.elect(0, 0, 0);
         readers
     }
@@ -96,7 +102,13 @@ fn a_message_waits_from_its_append_to_its_first_poll() {
     assert_eq!(readers.found(), [(Stalled, 100..60_000, 4, false)]);
 
     readers.poll(1_500, 0..4, 0);
-    readers.seek(MEMBER, ms(2_000), &orders(), 0);
+    let seek = ClientEvent::PositionReset {
+        partition: orders(),
+        from: Some(4),
+        to: 0,
+        reason: ResetReason::Committed,
+    };
+    readers.on_client_event(ms(2_000), PROC, &seek);
     readers.poll(9_000, 0..4, 0);
     assert_eq!(readers.found(), [(Stalled, 100..1_500, 3, true)]);
 }
@@ -126,9 +138,7 @@ fn only_a_start_that_takes_too_long_is_an_outage() {
 #[test]
 fn an_early_takeover_does_not_excuse_a_late_message() {
     let mut readers = Readers::subscribed();
-    let group = Some("billing".into());
-    let other = Membership { proc: ProcId(1), name: "other", cluster: CLUSTER, cluster_prefix: "", group };
-    let other = readers.join(ms(0), other);
+    let other = readers.on_subscription(ms(0), ProcId(1), "other", &subscription("billing"));
     readers.assign(other, ms(0), &orders());
     readers.append(2_000, 0..1);
 
@@ -176,7 +186,12 @@ fn a_recreated_topic_has_other_messages_at_the_same_offsets() {
 #[test]
 fn markers_aborted_messages_and_other_clusters_leave_nothing_to_wait_for() {
     let mut readers = Readers::assigned();
-    readers.read_committed(MEMBER);
+    readers.on_subscription(
+        ms(0),
+        PROC,
+        "reader",
+        &Subscription { reads_committed: true, ..subscription("billing") },
+    );
     readers.on_append(ms(0), ClusterId(1), &orders(), &[batch(0, 0..9)]);
     readers.append(0, 0..2);
     readers.on_append(ms(100), CLUSTER, &orders(), &[BatchMark { sequence: -1, ..batch(0, 2..3) }]);
@@ -189,6 +204,24 @@ fn markers_aborted_messages_and_other_clusters_leave_nothing_to_wait_for() {
     };
     readers.on_node_event(ms(100), CLUSTER, &abort);
     assert_eq!(readers.found(), []);
+}
+
+#[test]
+fn the_consumers_of_one_process_get_only_their_own_events() {
+    let mut readers = Readers::default();
+    readers.elect(0, 0, 0);
+    let alone = Subscription::new(CLUSTER, String::new());
+    let with_partition = Subscription { partitions: vec![orders()], ..alone.clone() };
+    for subscription in [subscription("billing"), with_partition] {
+        readers.on_subscription(ms(0), PROC, "reader", &subscription);
+    }
+
+    readers.append(20_000, 0..1);
+    readers.on_subscription(ms(22_000), PROC, "reader", &alone);
+    let buffered =
+        ClientEvent::RecordsBuffered { partition: orders(), epoch: TopicEpoch::UNKNOWN, offsets: 0..1 };
+    readers.on_client_event(ms(25_000), PROC, &buffered);
+    assert_eq!(readers.found(), [(Stalled, 20_000..25_000, 1, true), (Stalled, 20_000..22_000, 1, false)]);
 }
 
 #[test]

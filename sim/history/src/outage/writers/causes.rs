@@ -22,8 +22,6 @@ type OverdueWait<'a> = (SimTime, Option<&'a TopicPartition>);
 
 #[derive(Clone, Default)]
 pub(super) struct CauseSearch {
-    /// True if the messages are known only from outside the client.
-    pub is_program: bool,
     pub last_ack: Option<SimTime>,
     /// For each error and outage since the last sample: its first batch, and the number of messages that failed with it.
     failures: Vec<(FailedBatch, u64)>,
@@ -78,9 +76,10 @@ impl CauseSearch {
     ) {
         let now = diagnosis.now;
         let (since, partition) = overdue.unwrap_or((outage.from, None));
-        let affected = partition.or(outage.partitions().last().filter(|_| self.is_program));
+        let affected =
+            partition.or(outage.partitions().last().filter(|_| diagnosis.has_opaque_producer(proc)));
         let mut chain = match (producer, affected) {
-            (None, Some(affected)) => diagnosis.program_wait(proc, affected, since),
+            (None, Some(affected)) => diagnosis.opaque_wait(proc, affected, since),
             _ => diagnosis.producer_wait(proc, producer, (since, partition)),
         };
         if !chain.is_explained() && self.last_ack.is_some_and(|at| now.since(at) < MIN_OUTAGE) {
@@ -128,7 +127,7 @@ impl Writer {
         // partition never changes, and is known in this way before a message of the batch is late.
         if let Some(producer) = producer.filter(|_| self.overdue(now).is_some()) {
             for (partition, number) in producer.first_queued_messages() {
-                self.messages.set_partition(number..number + 1, partition);
+                self.messages.set_partition(number, partition);
             }
         }
         self.extend_open_outage(now, pace.may_open);
@@ -152,6 +151,11 @@ impl Writer {
             self.causes.find_cause(diagnosis, proc, producer, overdue, &mut early);
             self.causes.early = Some(Box::new(early));
         }
-        self.forget_past(now, log);
+
+        // A message that is seen only when it leaves its process can have been due long ago.
+        if producer.is_some() || !diagnosis.has_opaque_producer(proc) {
+            self.forget_failures(now);
+        }
+        self.log_oldest_outages(log);
     }
 }

@@ -1,28 +1,17 @@
-//! The entry points through which [`Outages`] follows messages: one for simulated clients, and three for any other.
-
-use std::ops::Range;
-use std::sync::Arc;
+//! Follows messages through the events of their producers.
 
 use client::{ClientEvent, FailureOutcome, TopicPartition};
-use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::Writer;
 use crate::messages::{EndedWait, MessageCounts, MessageHistory, numbers_of};
 use crate::outage::Outages;
 use crate::outage::interval::Subject;
-use crate::outage::waits::LateWait;
-use crate::run::{Chain, FailedBatch};
+use crate::run::FailedBatch;
 
 impl Outages {
     /// Returns the history of the messages of a process.
     pub fn messages(&self, proc: ProcId) -> Option<&MessageHistory> {
         self.detector.writers.get(proc).map(|writer| &writer.messages)
-    }
-
-    /// Returns true if the messages of a process have come through [`Outages::on_messages_due`].
-    pub fn is_program_writer(&self, proc: ProcId) -> bool {
-        self.detector.writers.get(proc).is_some_and(|writer| writer.causes.is_program)
     }
 
     /// Makes the late messages of a process outages. Otherwise they are only counted.
@@ -31,7 +20,7 @@ impl Outages {
         subject.get_or_insert_with(|| Subject { client: name.to_owned(), group: None });
     }
 
-    /// Handles an event of a simulated client or tool. If messages change their state, `count` gets their numbers, and
+    /// Handles an event of a client or a tool. If messages change their state, `count` gets their numbers, and
     /// the waits that have ended with an acknowledgement.
     #[inline(always)]
     pub fn on_producer_event(
@@ -123,71 +112,6 @@ impl Outages {
         let writer = self.detector.writers.of(proc);
         writer.cut_waits_short(at, may_open);
         writer.messages.on_exit()
-    }
-
-    /// Handles messages of a program, and returns the numbers by which to report their outcome. `due` may lie in the past.
-    pub fn on_messages_due(
-        &mut self,
-        proc: ProcId,
-        topic: &Arc<str>,
-        partition: Option<i32>,
-        due: SimTime,
-        linger: Nanos,
-        count: u32,
-    ) -> Range<u64> {
-        let Writer { messages, causes, .. } = self.detector.writers.of(proc);
-        causes.is_program = true;
-        messages.linger = linger;
-
-        let numbers = messages.next_number()..messages.next_number() + u64::from(count);
-        messages.add(topic, numbers.clone(), due);
-        if let Some(partition) = partition {
-            messages.set_partition(numbers.clone(), partition);
-        }
-        numbers
-    }
-
-    pub fn on_messages_acked(
-        &mut self,
-        at: SimTime,
-        proc: ProcId,
-        partition: &TopicPartition,
-        numbers: Range<u64>,
-    ) {
-        self.acknowledge(at, proc, partition, numbers);
-    }
-
-    pub fn on_messages_failed(
-        &mut self,
-        proc: ProcId,
-        batch: &FailedBatch,
-        fate: FailureOutcome,
-        numbers: Range<u64>,
-    ) {
-        self.detector.writers.of(proc).messages.on_failed(numbers, fate);
-        self.add_failure(proc, batch, fate);
-    }
-
-    /// Forgets waiting messages of a program, which have gone back into its client.
-    pub(in crate::outage) fn withdraw_messages(&mut self, proc: ProcId, numbers: Range<u64>) {
-        self.detector.writers.of(proc).messages.withdraw(numbers);
-    }
-
-    /// Adds a wait that no sample has seen. Each of `causes` has held from its time on.
-    pub(in crate::outage) fn add_past_wait(
-        &mut self,
-        proc: ProcId,
-        wait: LateWait<'_>,
-        causes: &[(SimTime, Chain)],
-    ) {
-        self.detector.writers.of(proc).outages.waits.add(wait).add_past_causes(causes);
-    }
-
-    /// Takes back the count of a message whose past wait has ended at `at`.
-    pub(in crate::outage) fn uncount_message(&mut self, proc: ProcId, at: SimTime) {
-        let outage = self.detector.writers.of(proc).outages.waits.cover(at, at);
-        // Its outage may have gone to the log.
-        outage.messages = outage.messages.saturating_sub(1);
     }
 
     /// Marks the end of the last step. From here on, a late message only prolongs an outage that has begun.

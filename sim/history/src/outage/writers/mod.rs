@@ -15,15 +15,15 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::{FailureOutcome, TopicPartition};
+use client::{FailureOutcome, SubmittedMessage, TopicPartition};
 use reports::OutageReport;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
-use super::MIN_OUTAGE;
 use super::interval::{Interval, Log, Subject};
 use super::waits::{LateWait, MergedWaits};
-use crate::messages::{MessageHistory, WaitingMessage};
+use super::{MIN_OUTAGE, PastWait};
+use crate::messages::{MessageHistory, WaitingMessage, numbers_of};
 use crate::run::{FailedBatch, ProcessHistory, is_vague};
 use causes::CauseSearch;
 
@@ -262,6 +262,19 @@ impl Writer {
         }
     }
 
+    pub fn withdraw(&mut self, records: &[SubmittedMessage]) {
+        self.messages.withdraw(numbers_of(records));
+    }
+
+    pub fn add_past_wait(&mut self, wait: &PastWait) {
+        let PastWait { partition, period, messages, causes } = wait;
+        let wait = LateWait { partition: Some(partition), from: period.start, to: period.end, messages: 0 };
+        let outage = self.outages.waits.add(wait);
+        // The outage that has counted a withdrawn message may have gone to the log.
+        outage.messages = outage.messages.saturating_add_signed(*messages);
+        outage.add_past_causes(&causes.0);
+    }
+
     /// Extends the outage of the late messages that still wait until now. They are counted when their waits end.
     fn extend_open_outage(&mut self, now: SimTime, may_open: bool) {
         if let Some(from) = self.outages.open_since(&self.messages, now, may_open) {
@@ -276,16 +289,15 @@ impl Writer {
         }
     }
 
-    /// Forgets the failures that no wait can continue, and moves the oldest outages to the log.
-    fn forget_past(&mut self, now: SimTime, log: &mut Log) {
-        let outages = &mut self.outages;
+    /// Forgets the failures that no wait can continue.
+    fn forget_failures(&mut self, now: SimTime) {
         let oldest_due = self.messages.oldest_waiting().map_or(now, |oldest| oldest.due);
-        // A program can report a message that was due long ago.
-        if !self.causes.is_program {
-            outages.failed.retain(|_, failure| failure.is_out_at(oldest_due));
-            outages.replaced.retain(|(_, failure)| failure.is_out_at(oldest_due));
-        }
+        self.outages.failed.retain(|_, failure| failure.is_out_at(oldest_due));
+        self.outages.replaced.retain(|(_, failure)| failure.is_out_at(oldest_due));
+    }
 
+    fn log_oldest_outages(&mut self, log: &mut Log) {
+        let outages = &mut self.outages;
         let excess = outages.waits.outages().len().saturating_sub(MAX_KEPT_OUTAGES);
         if let Some(subject) = self.subject.as_ref().filter(|_| excess > 0) {
             let kept_from = outages.waits.outages()[excess].from;

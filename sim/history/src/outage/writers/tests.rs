@@ -1,7 +1,9 @@
+use client::ClientEvent;
 use wire::ErrorCode;
 
 use super::*;
-use crate::outage::Outages;
+use crate::messages::{batch_acked, batch_failed};
+use crate::outage::{CauseTrail, Inference, Outages};
 
 const SHOP: ProcId = ProcId(0);
 
@@ -19,20 +21,38 @@ impl Shop {
         Shop(outages)
     }
 
-    fn send(&mut self, partition: i32, due: u64) -> std::ops::Range<u64> {
-        self.0.on_messages_due(SHOP, &"orders".into(), Some(partition), ms(due), Nanos::ZERO, 1)
+    fn report(&mut self, at: u64, event: &ClientEvent) {
+        self.0.on_producer_event(ms(at), SHOP, event, |_, _| {});
+    }
+
+    fn send(&mut self, partition: i32, at: u64) -> Arc<[SubmittedMessage]> {
+        let first = self.0.detector.writers.of(SHOP).messages.next_number();
+        let due = ms(at).mono();
+        self.report(
+            at,
+            &ClientEvent::MessagesMade { topic: "orders".into(), first, count: 1, due, linger: Nanos::ZERO },
+        );
+
+        let records: Arc<[_]> = Arc::new([SubmittedMessage { number: first, at: due }]);
+        let partition = TopicPartition::new("orders", partition);
+        self.report(
+            at,
+            &ClientEvent::BatchSent { partition, node: 1, attempt: 1, crc: 0, records: records.clone() },
+        );
+        records
     }
 
     fn acked(&mut self, partition: i32, due: u64, at: u64) {
-        let numbers = self.send(partition, due);
-        self.0.on_messages_acked(ms(at), SHOP, &TopicPartition::new("orders", partition), numbers);
+        let records = self.send(partition, due);
+        self.report(at, &batch_acked(TopicPartition::new("orders", partition), ms(due).mono(), records));
     }
 
     fn failed(&mut self, partition: i32, due: u64, at: u64) {
-        let numbers = self.send(partition, due);
-        let error = ErrorCode::REQUEST_TIMED_OUT;
-        let batch = FailedBatch { at: ms(at), topic: "orders".into(), partition: Some(partition), error };
-        self.0.on_messages_failed(SHOP, &batch, FailureOutcome::Failed, numbers);
+        let records = self.send(partition, due);
+        self.report(
+            at,
+            &batch_failed("orders".into(), Some(partition), ErrorCode::REQUEST_TIMED_OUT, false, records),
+        );
     }
 
     /// Returns the start and the end of each outage in seconds, its messages, and whether it has ended.
@@ -52,6 +72,28 @@ fn a_message_is_late_from_exactly_one_second_on() {
     shop.send(0, 3_000);
     assert_eq!(shop.outages(3_999), [(1.0, 2.0, 1, true)]);
     assert_eq!(shop.outages(4_000), [(1.0, 2.0, 1, true), (3.0, 4.0, 1, false)]);
+}
+
+#[test]
+fn a_withdrawn_message_waits_no_further_and_counts_once_if_it_returns() {
+    let waited = |until, messages| {
+        let partition = TopicPartition::new("orders", 0);
+        Inference::Waited(PastWait {
+            partition,
+            period: ms(1_000)..ms(until),
+            messages,
+            causes: CauseTrail::default(),
+        })
+    };
+    let mut shop = Shop::new();
+    let records = shop.send(0, 1_000);
+    shop.0.on_inference(ms(3_000), SHOP, &Inference::Withdrawn(records));
+    shop.0.on_inference(ms(3_000), SHOP, &waited(3_000, 1));
+    assert_eq!(shop.outages(5_000), [(1.0, 3.0, 1, true)]);
+
+    shop.0.on_inference(ms(6_000), SHOP, &waited(6_000, -1));
+    shop.acked(0, 1_000, 7_000);
+    assert_eq!(shop.outages(9_000), [(1.0, 7.0, 1, true)]);
 }
 
 #[test]

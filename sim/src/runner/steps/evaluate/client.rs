@@ -182,14 +182,14 @@ impl<'a> Evaluator<'a> {
         let is_own = |process: &str| processes.iter().any(|name| name == process);
 
         // A program can join another group at any time.
-        let joined = observer.outages.program_groups(is_own);
+        let joined = observer.translator.groups(is_own);
         let seconds = observer.outages.longest(SimTime(self.now), |process, its_group| {
             is_own(process) || group.iter().chain(&joined).any(|group| Some(group.as_str()) == its_group)
         });
         let ms = (seconds * 1e3).round();
 
         // A program's true outage lies between what was seen and what was possible, so no bound in between is decided.
-        if let Some(unseen) = observer.outages.longest_unseen_wait(processes) {
+        if let Some(unseen) = observer.translator.longest_unseen_wait(processes) {
             let possible_ms = (unseen.seconds() * 1e3).round();
             let may_exceed = bounds.high.is_some_and(|high| ms <= high && high < possible_ms);
             let may_reach = bounds.low.is_some_and(|low| ms < low && low <= possible_ms);
@@ -211,7 +211,7 @@ impl<'a> Evaluator<'a> {
         let name = self.name();
         if matches!(self.condition.subject, Subject::Group(_)) {
             let group = scenario.cluster.qualify(name);
-            if !self.runner.observer.outages.program_groups(|_| true).contains(&group) {
+            if !self.runner.observer.translator.groups(|_| true).contains(&group) {
                 self.check_own_members()?;
             }
             return Some((Vec::new(), Some(group)));
@@ -228,7 +228,7 @@ impl<'a> Evaluator<'a> {
         };
         let processes = if client.name == name { client.processes() } else { vec![name.to_owned()] };
         let is_program = matches!(client.kind.declared(), ClientKind::Program(_));
-        if is_program && !self.runner.observer.outages.has_program_traffic(&processes) {
+        if is_program && !self.runner.observer.translator.has_traffic(&processes) {
             return self
                 .missing(|| format!("longest outage unknown: {name} has sent no Produce or Fetch request"));
         }

@@ -4,10 +4,9 @@
 //! own, the frames are those of a program that had nothing to send.
 
 use client::TopicPartition;
+use history::outage::MIN_OUTAGE;
 use wire::sans_io::Nanos;
 use world::SimTime;
-
-use crate::outage::MIN_OUTAGE;
 
 /// A time throughout which a program's messages did wait, or would have waited.
 #[derive(Clone, Debug)]

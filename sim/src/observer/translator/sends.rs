@@ -8,24 +8,22 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use checkers::program::traffic::{RequestId, SentBatch, SentMessage, Traffic};
-use client::{FailureOutcome, TopicPartition};
+use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use history::messages::{batch_acked, batch_failed};
+use history::outage::{CauseTrail, Inference, MIN_OUTAGE, OutsideView, PastWait, SAMPLE_INTERVAL};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime, World};
 
+use super::Output;
 use super::timestamps::{HostClock, Timestamps};
 use super::unseen::UnseenWaits;
-use crate::outage::cause::{Chain, Diagnosis};
-use crate::outage::waits::LateWait;
-use crate::outage::{MIN_OUTAGE, Outages, SAMPLE_INTERVAL};
-use crate::run::FailedBatch;
 
 /// The time in which a client usually finds a new leader. librdkafka asks once a second.
 const RECOVERY: Nanos = Nanos::from_secs(2);
 /// A message that is not retried for this long, although its leader can be reached, has been given up. A client may
 /// spend 30 s on a connection to the former leader, and then back off for 10 s.
 const MAX_RETRY_PAUSE: Nanos = Nanos::from_secs(45);
-const MAX_CAUSES: usize = 16;
 
 #[derive(Clone)]
 pub(super) struct Sends {
@@ -34,6 +32,8 @@ pub(super) struct Sends {
     timestamps: BTreeMap<Arc<str>, Timestamps>,
     partitions: BTreeMap<TopicPartition, PartitionSends>,
     clock: HostClock,
+    /// Each attempt to send a message has a number of its own in the events.
+    next_number: u64,
     in_flight: Vec<OpenBatch>,
     /// The last time at which the process was paused, or a request kept it waiting.
     held_up_at: Option<SimTime>,
@@ -68,8 +68,7 @@ struct Obstacle {
     to: SimTime,
     /// The first acknowledgement after it. Until then, the client may not know that the obstacle is gone.
     overcome_at: Option<SimTime>,
-    /// Each cause, with the time from which it held.
-    causes: Vec<(SimTime, Chain)>,
+    causes: CauseTrail,
 }
 
 #[derive(Clone, Copy)]
@@ -94,8 +93,8 @@ struct OpenBatch {
     sent: SimTime,
     partition: TopicPartition,
     messages: Vec<TrackedMessage>,
-    /// The numbers of `messages` in the history.
-    numbers: Range<u64>,
+    /// `messages`, as the events name them.
+    records: Arc<[SubmittedMessage]>,
 }
 
 impl OpenBatch {
@@ -112,6 +111,7 @@ impl Sends {
             timestamps: BTreeMap::new(),
             partitions: BTreeMap::new(),
             clock: HostClock::default(),
+            next_number: 0,
             in_flight: Vec::new(),
             held_up_at: None,
             sampled_at: SimTime::ZERO,
@@ -133,20 +133,20 @@ impl Sends {
         !self.timestamps.is_empty()
     }
 
-    pub fn on_traffic(&mut self, outages: &mut Outages, world: &World, now: SimTime, traffic: &Traffic) {
+    pub fn on_traffic(&mut self, world: &World, now: SimTime, traffic: &Traffic, out: &mut Vec<Output>) {
         match traffic {
             Traffic::Sent(batch) => {
                 self.observe_clock(world);
                 self.note_use(&batch.partition.topic, TopicUse::Written);
-                self.on_batch(outages, now, batch);
+                self.on_batch(now, batch, out);
             }
             Traffic::Answered { request, partition, error } => {
-                self.end_attempts(outages, now, *error, |open| {
+                self.end_attempts(now, *error, out, |open| {
                     open.request == Some(*request) && open.partition == *partition
                 });
             }
             Traffic::Closed(conn) => {
-                self.end_attempts(outages, now, ErrorCode::NETWORK_EXCEPTION, |open| {
+                self.end_attempts(now, ErrorCode::NETWORK_EXCEPTION, out, |open| {
                     open.request.is_some_and(|request| request.conn == *conn)
                 });
             }
@@ -162,12 +162,12 @@ impl Sends {
         }
     }
 
-    fn on_batch(&mut self, outages: &mut Outages, now: SimTime, batch: &SentBatch) {
+    fn on_batch(&mut self, now: SimTime, batch: &SentBatch, out: &mut Vec<Output>) {
         let Some(first) = batch.messages.first() else { return };
         let partition = &batch.partition;
 
         // Some libraries retry on another connection, and leave the first one open.
-        self.end_attempts(outages, now, ErrorCode::REQUEST_TIMED_OUT, |open| {
+        self.end_attempts(now, ErrorCode::REQUEST_TIMED_OUT, out, |open| {
             now.since(open.sent) >= MIN_OUTAGE
                 && open.partition == *partition
                 && open.request.map(|it| it.conn) != batch.request.map(|it| it.conn)
@@ -177,21 +177,28 @@ impl Sends {
         let state = self.partitions.entry(partition.clone()).or_default();
         let mut messages = Vec::new();
         let mut new = Vec::new();
+        let mut counted = 0;
         for sent in &batch.messages {
-            match state.take_unsent(sent.identity) {
-                Some(unsent) => messages.push(unsent.uncount(outages, self.proc)),
-                None => new.push(sent),
+            if let Some(unsent) = state.take_unsent(sent.identity) {
+                counted += i64::from(unsent.is_counted);
+                messages.push(unsent.message);
+            } else {
+                new.push(sent);
             }
         }
         messages.extend(self.track(now, partition, &new));
 
-        let numbers = add_to_history(outages, self.proc, partition, &messages);
+        let records = make_messages(&mut self.next_number, partition, &messages, out);
         let open =
-            OpenBatch { request: batch.request, sent: now, partition: partition.clone(), messages, numbers };
-        self.add_if_late(outages, partition, open.waits_from()..now, 0);
+            OpenBatch { request: batch.request, sent: now, partition: partition.clone(), messages, records };
+        let period = open.waits_from()..now;
+        if counted > 0 || self.is_late(&period) {
+            // The outcome of this attempt counts the messages again.
+            out.push(self.partitions[partition].waited(partition, period, -counted));
+        }
         match batch.request {
             Some(_) => self.in_flight.push(open),
-            None => self.end_attempt(outages, now, ErrorCode::NONE, open),
+            None => self.end_attempt(now, ErrorCode::NONE, open, out),
         }
     }
 
@@ -238,18 +245,18 @@ impl Sends {
 
     fn end_attempts(
         &mut self,
-        outages: &mut Outages,
         now: SimTime,
         error: ErrorCode,
+        out: &mut Vec<Output>,
         ends: impl Fn(&OpenBatch) -> bool,
     ) {
         while let Some(index) = self.in_flight.iter().position(&ends) {
             let batch = self.in_flight.remove(index);
-            self.end_attempt(outages, now, error, batch);
+            self.end_attempt(now, error, batch, out);
         }
     }
 
-    fn end_attempt(&mut self, outages: &mut Outages, now: SimTime, error: ErrorCode, batch: OpenBatch) {
+    fn end_attempt(&mut self, now: SimTime, error: ErrorCode, batch: OpenBatch, out: &mut Vec<Output>) {
         let partition = &batch.partition;
         let mut unseen_from = batch.waits_from();
 
@@ -262,17 +269,11 @@ impl Sends {
                     unseen_from = unseen_from.min(obstacle.from);
                 }
             }
-            outages.on_messages_acked(now, self.proc, partition, batch.numbers.clone());
+            out.push(Output::Event(batch_acked(partition.clone(), batch.sent.mono(), batch.records)));
         } else if may_be_retried(error, batch.messages.len()) {
-            self.await_retry(outages, now, error, &batch);
+            self.await_retry(now, error, &batch, out);
         } else {
-            let fate = fate(batch.messages.iter().any(|message| message.maybe_appended));
-            outages.on_messages_failed(
-                self.proc,
-                &failure(now, partition, error),
-                fate,
-                batch.numbers.clone(),
-            );
+            out.push(Output::Event(failure(partition, error, &batch.messages, batch.records)));
         }
 
         if self.watched_until.is_none() {
@@ -280,9 +281,9 @@ impl Sends {
         }
     }
 
-    /// Takes a batch out of the history. Only a retry proves that its messages have gone on waiting.
-    fn await_retry(&mut self, outages: &mut Outages, now: SimTime, error: ErrorCode, batch: &OpenBatch) {
-        outages.withdraw_messages(self.proc, batch.numbers.clone());
+    /// Withdraws a batch. Only a retry proves that its messages have gone on waiting.
+    fn await_retry(&mut self, now: SimTime, error: ErrorCode, batch: &OpenBatch, out: &mut Vec<Output>) {
+        out.push(Output::Inference(Inference::Withdrawn(batch.records.clone())));
         let maybe_appended = matches!(
             error,
             ErrorCode::NETWORK_EXCEPTION
@@ -292,80 +293,69 @@ impl Sends {
 
         for mut message in batch.messages.iter().copied() {
             message.maybe_appended |= maybe_appended;
-            let is_counted = self.add_if_late(outages, &batch.partition, message.waits_from..now, 1);
-            let unsent = UnsentMessage { message, last_seen: now, error, is_counted };
+            let period = message.waits_from..now;
+            let is_counted = self.is_late(&period);
             let state = self.partitions.entry(batch.partition.clone()).or_default();
+            out.extend(is_counted.then(|| state.waited(&batch.partition, period, 1)));
+
+            let unsent = UnsentMessage { message, last_seen: now, error, is_counted };
             state.unsent.entry(message.identity).or_default().push_back(unsent);
         }
         self.partitions.entry(batch.partition.clone()).or_default().obstruct(batch.sent, now);
     }
 
-    /// Enters a wait in the outages, with the causes that held during it. Returns false if it is no outage.
-    fn add_if_late(
-        &self,
-        outages: &mut Outages,
-        partition: &TopicPartition,
-        wait: Range<SimTime>,
-        messages: u64,
-    ) -> bool {
+    fn is_late(&self, wait: &Range<SimTime>) -> bool {
         let watched_end = wait.end.min(self.watched_until.unwrap_or(SimTime::END));
-        let is_late = watched_end.since(wait.start) >= MIN_OUTAGE;
-        if is_late {
-            let wait = LateWait { partition: Some(partition), from: wait.start, to: wait.end, messages };
-            outages.add_past_wait(self.proc, wait, self.partitions[partition].causes());
-        }
-        is_late
+        watched_end.since(wait.start) >= MIN_OUTAGE
     }
 
     /// Looks for obstacles, and for their causes while those still hold.
-    pub fn sample(&mut self, diagnosis: &Diagnosis<'_>, may_open: bool) {
-        let now = diagnosis.now;
+    pub fn sample(&mut self, world: &World, view: &OutsideView<'_>) {
+        let now = world.now();
         let previous = std::mem::replace(&mut self.sampled_at, now);
-        self.watched_until = if may_open { None } else { self.watched_until.or(Some(previous)) };
-        self.observe_clock(diagnosis.world);
-        if diagnosis.world.state(self.proc) == ProcState::Paused {
+        self.watched_until = if view.may_open { None } else { self.watched_until.or(Some(previous)) };
+        self.observe_clock(world);
+        if world.state(self.proc) == ProcState::Paused {
             self.held_up_at = Some(now);
         }
 
         let written = self.topics.iter().filter(|(_, used)| **used != TopicUse::Read);
-        for partition in written.flat_map(|(topic, _)| diagnosis.partitions_of_topic(topic)) {
+        for partition in written.flat_map(|(topic, _)| view.partitions_of(topic)) {
             let state = self.partitions.entry(partition.clone()).or_default();
-            if diagnosis.is_out_of_reach(self.proc, &partition) {
+            if view.is_out_of_reach(self.proc, &partition) {
                 state.obstruct(previous, now);
             } else if state.unsent.is_empty() {
                 continue;
             }
 
             let obstacle = state.obstacle.as_mut().expect("a failed attempt is an obstacle too");
-            obstacle.add_cause(now, diagnosis.program_wait(self.proc, &partition, obstacle.from));
-            if may_open && obstacle.overcome_at.is_none() {
+            view.add_cause(&mut obstacle.causes, self.proc, &partition, obstacle.from);
+            if view.may_open && obstacle.overcome_at.is_none() {
                 self.unseen.add(&partition, obstacle.from, now);
             }
         }
     }
 
-    /// Counts the messages that their client has evidently given up. They failed no earlier than they were last seen.
-    pub fn fail_abandoned(&mut self, outages: &mut Outages, now: SimTime) {
+    /// Fails the messages that their client has evidently given up. They failed no earlier than they were last seen.
+    pub fn fail_abandoned(&mut self, now: SimTime, out: &mut Vec<Output>) {
         for (partition, state) in &mut self.partitions {
-            for unsent in state.take_abandoned(now, self.held_up_at) {
-                if self.watched_until.is_some_and(|until| until < unsent.last_seen) {
+            for UnsentMessage { message, last_seen, error, is_counted } in
+                state.take_abandoned(now, self.held_up_at)
+            {
+                if self.watched_until.is_some_and(|until| until < last_seen) {
                     continue;
                 }
-                let message = unsent.uncount(outages, self.proc);
-                let wait = LateWait {
-                    partition: Some(partition),
-                    from: message.waits_from.min(unsent.last_seen),
-                    to: unsent.last_seen,
-                    messages: 0,
-                };
-                outages.add_past_wait(self.proc, wait, state.causes());
+                let period = message.waits_from.min(last_seen)..last_seen;
+                out.push(state.waited(partition, period, -i64::from(is_counted)));
 
-                let numbers = add_to_history(outages, self.proc, partition, &[message]);
-                let failure = failure(unsent.last_seen, partition, unsent.error);
-                outages.on_messages_failed(self.proc, &failure, fate(message.maybe_appended), numbers);
+                let records = make_messages(&mut self.next_number, partition, &[message], out);
+                out.push(Output::PastEvent(last_seen, failure(partition, error, &[message], records)));
                 // The partition may have recovered before its failure was known.
-                if let Some(at) = state.last_ack.filter(|at| *at > unsent.last_seen) {
-                    outages.on_messages_acked(at, self.proc, partition, 0..0);
+                if let Some(at) = state.last_ack.filter(|at| *at > last_seen) {
+                    out.push(Output::PastEvent(
+                        at,
+                        batch_acked(partition.clone(), at.mono(), Arc::default()),
+                    ));
                 }
             }
         }
@@ -385,12 +375,22 @@ impl PartitionSends {
     fn obstruct(&mut self, from: SimTime, now: SimTime) {
         match self.obstacle.as_mut().filter(|it| it.overcome_at.is_none() && from.since(it.to) <= RECOVERY) {
             Some(obstacle) => obstacle.to = now,
-            None => self.obstacle = Some(Obstacle { from, to: now, overcome_at: None, causes: Vec::new() }),
+            None => {
+                self.obstacle =
+                    Some(Obstacle { from, to: now, overcome_at: None, causes: CauseTrail::default() })
+            }
         }
     }
 
-    fn causes(&self) -> &[(SimTime, Chain)] {
-        self.obstacle.as_ref().map_or(&[], |obstacle| &obstacle.causes)
+    /// Returns a wait for the partition, with the causes that held during it.
+    fn waited(&self, partition: &TopicPartition, period: Range<SimTime>, messages: i64) -> Output {
+        let causes = self.obstacle.as_ref().map(|obstacle| obstacle.causes.clone()).unwrap_or_default();
+        Output::Inference(Inference::Waited(PastWait {
+            partition: partition.clone(),
+            period,
+            messages,
+            causes,
+        }))
     }
 
     fn take_unsent(&mut self, identity: u64) -> Option<UnsentMessage> {
@@ -420,38 +420,33 @@ impl PartitionSends {
     }
 }
 
-impl Obstacle {
-    fn add_cause(&mut self, now: SimTime, chain: Chain) {
-        if let Some((_, last)) = self.causes.last_mut().filter(|(_, last)| last.is_like(&chain)) {
-            last.update(&chain);
-        } else if self.causes.len() < MAX_CAUSES {
-            self.causes.push((now, chain));
-        }
-    }
-}
-
-impl UnsentMessage {
-    /// Takes the message out of its outage's count, because the history is about to count it again.
-    fn uncount(self, outages: &mut Outages, proc: ProcId) -> TrackedMessage {
-        if self.is_counted {
-            outages.uncount_message(proc, self.last_seen);
-        }
-        self.message
-    }
-}
-
-/// Returns the numbers that the history gives to the messages.
-fn add_to_history(
-    outages: &mut Outages,
-    proc: ProcId,
-    at: &TopicPartition,
+/// Reports messages as made and sent, and returns them with their numbers. Outages need no details of the request.
+fn make_messages(
+    next_number: &mut u64,
+    partition: &TopicPartition,
     messages: &[TrackedMessage],
-) -> Range<u64> {
-    // Each topic has a linger of its own, which `waits_from` includes.
-    let each = messages.iter().map(|message| {
-        outages.on_messages_due(proc, &at.topic, Some(at.partition), message.waits_from, Nanos::ZERO, 1)
-    });
-    each.reduce(|first, last| first.start..last.end).expect("a batch has a message")
+    out: &mut Vec<Output>,
+) -> Arc<[SubmittedMessage]> {
+    let mut records = Vec::new();
+    for together in messages.chunk_by(|one, next| one.waits_from == next.waits_from) {
+        let (first, count, due) = (*next_number, together.len() as u32, together[0].waits_from.mono());
+        *next_number += u64::from(count);
+        records.extend((first..*next_number).map(|number| SubmittedMessage { number, at: due }));
+        // Each topic has a linger of its own, which `waits_from` includes.
+        let topic = partition.topic.clone();
+        out.push(Output::Event(ClientEvent::MessagesMade { topic, first, count, due, linger: Nanos::ZERO }));
+    }
+
+    let records: Arc<[_]> = records.into();
+    let partition = partition.clone();
+    out.push(Output::Event(ClientEvent::BatchSent {
+        partition,
+        node: -1,
+        attempt: 1,
+        crc: 0,
+        records: records.clone(),
+    }));
+    records
 }
 
 /// Besides the retriable errors, clients renumber a batch that is out of sequence, and split one that is too large.
@@ -461,10 +456,12 @@ fn may_be_retried(error: ErrorCode, messages: usize) -> bool {
         || error == ErrorCode::MESSAGE_TOO_LARGE && messages > 1
 }
 
-fn failure(at: SimTime, partition: &TopicPartition, error: ErrorCode) -> FailedBatch {
-    FailedBatch { at, topic: partition.topic.clone(), partition: Some(partition.partition), error }
-}
-
-fn fate(maybe_appended: bool) -> FailureOutcome {
-    if maybe_appended { FailureOutcome::Indefinite } else { FailureOutcome::Failed }
+fn failure(
+    partition: &TopicPartition,
+    error: ErrorCode,
+    messages: &[TrackedMessage],
+    records: Arc<[SubmittedMessage]>,
+) -> ClientEvent {
+    let maybe_appended = messages.iter().any(|message| message.maybe_appended);
+    batch_failed(partition.topic.clone(), Some(partition.partition), error, maybe_appended, records)
 }

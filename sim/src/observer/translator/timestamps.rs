@@ -6,11 +6,10 @@
 use std::collections::VecDeque;
 
 use checkers::program::traffic::SentMessage;
+use history::outage::MIN_OUTAGE;
 use wire::sans_io::Nanos;
 use world::SimTime;
 use world::time::WALL_EPOCH_MS;
-
-use crate::outage::MIN_OUTAGE;
 
 const NANOS_PER_MS: i64 = 1_000_000;
 /// A smaller difference between two readings of a clock is rounding or drift.
