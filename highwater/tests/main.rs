@@ -14,6 +14,7 @@ mod cli {
     mod new;
 }
 mod clusters;
+mod combined_failures;
 mod command_line;
 mod conditions;
 mod control;

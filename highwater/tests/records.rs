@@ -55,6 +55,22 @@ fn another_build_says_whether_the_failure_is_the_same() {
 }
 
 #[test]
+fn a_replay_that_misses_the_recorded_failure_is_undecided() {
+    let project = recorded(expects_leader(2), "-q");
+    rewrite(&project, json!({ "overrides": ["/steps/0/expect/leader=1"] }));
+
+    let sweep = "highwater sweep r --seeds 1..1000 --until-violation";
+    project
+        .highwater("replay r -q --junit r.xml")
+        .assert(7, &["UNDECIDED not reproduced;", "by chance", sweep]);
+    assert!(project.read("r.xml").contains("<failure "));
+
+    // These ask only whether a run of the scenario passes.
+    project.highwater("run r -q").assert(0, &["PASS not reproduced;"]);
+    project.highwater("replay r -q --seed 2").assert(0, &["PASS not reproduced;"]);
+}
+
+#[test]
 fn another_expectation_is_another_failure() {
     let mut scenario = expects_leader(1);
     let unmet = json!({ "partition": "orders-0", "leader": 2 });

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::plain::thousands;
-use crate::{Cause, RunReport, ViolationReport};
+use crate::{Cause, ProblemKind, RunReport, ViolationReport};
 
 /// The checker's name in the violation of a broken invariant. The violation's subject is the invariant's name.
 pub const INVARIANT: &str = "invariant";
@@ -262,8 +262,10 @@ impl RunReport {
 
     /// Returns the invariant that is the reason for the verdict.
     pub fn deciding_invariant(&self) -> Option<&InvariantReport> {
-        let name = self.unsettled.invariant.as_ref()?;
-        self.invariants.iter().find(|invariant| invariant.name == *name)
+        match self.deciding_problem()? {
+            ProblemKind::UnmeasuredInvariant(index) => self.invariants.get(*index),
+            _ => self.invariant_of(self.deciding_violation()?),
+        }
     }
 
     /// Returns the chain of a broken invariant, in which a step is proved if the proof of its violation has it.

@@ -117,13 +117,10 @@ impl LedgerReport {
     /// Returns a sentence such as "D and E are lost.", if few messages are lost and all have names.
     pub fn lost_by_name(&self) -> Option<String> {
         let names = &self.lost_names;
-        if names.len() > MAX_LISTED_NAMES || names.len() as u64 != self.total().lost {
+        if !(1..=MAX_LISTED_NAMES).contains(&names.len()) || names.len() as u64 != self.total().lost {
             return None;
         }
-        Some(match names.split_last()? {
-            (only, []) => format!("{only} is lost."),
-            (last, others) => format!("{} and {last} are lost.", others.join(", ")),
-        })
+        Some(format!("{} {} lost.", crate::plain::list(names), if names.len() == 1 { "is" } else { "are" }))
     }
 
     /// Returns the number of records that each reader has missed in each topic.

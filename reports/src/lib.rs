@@ -23,6 +23,7 @@ pub mod logged_errors;
 mod mirror;
 pub mod outage;
 pub mod plain;
+mod problem;
 mod program;
 pub mod proof;
 mod related;
@@ -51,6 +52,7 @@ pub use invariant::{
 };
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
+pub use problem::{Mismatch, Problem, ProblemKind};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, InputTimes, Outcomes, PlaceRole, ProgramReport,
     ProgramWarning, ResultContent,
@@ -77,6 +79,7 @@ pub struct RunReport {
     pub seed: u64,
     /// The run's digest (`b3…`); empty for real nodes.
     pub digest: String,
+    /// The worst verdict of [`RunReport::checks`].
     pub verdict: Verdict,
     /// The reason for a verdict other than `pass`, unless a violation explains it. One sentence or a few
     /// lines.

@@ -99,6 +99,15 @@ pub fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
 }
 
+/// Returns `a`, `a and b` or `a, b and c`.
+pub fn list<T: ToString>(items: &[T]) -> String {
+    let words: Vec<String> = items.iter().map(T::to_string).collect();
+    match words.split_last() {
+        Some((last, before)) if !before.is_empty() => format!("{} and {last}", before.join(", ")),
+        _ => words.concat(),
+    }
+}
+
 /// Writes a number with one decimal place, or with two significant digits if it is below 0.1. Only zero is `0.0`.
 pub fn decimal(number: f64) -> String {
     if number == 0.0 || number.abs() >= 0.1 {

@@ -1,30 +1,24 @@
-//! The checks of one run: its steps that check something, the checkers, its messages, its end and its invariants.
+//! The checks of one run, which give its verdict: its steps that check something, the checkers, its clients, its
+//! messages, its end and its invariants.
 //!
-//! The first failure ends a run and names its verdict, so all its failed checks have that verdict.
+//! A failure that ends a run names the verdict, whatever else was found until then. So all failed checks of such a run
+//! have that verdict.
 
-use crate::plain::counted;
 use crate::{
-    Check, INVARIANT, InvariantKind, InvariantReport, InvariantStatus, ProgramWarning, Remark, RunReport,
-    StepReport, Verdict, ViolationReport, outage,
+    Check, INVARIANT, InvariantKind, InvariantReport, InvariantStatus, Mismatch, Problem, ProblemKind,
+    ProgramWarning, Remark, RunReport, StepReport, Verdict, ViolationReport, outage,
 };
 
-const THE_END: &str = "the end";
+const ENDED_EARLY: &str = "the run ended before its last step";
 
 impl RunReport {
     pub fn checks(&self) -> Vec<Check> {
         let steps = self.steps.iter().enumerate().filter_map(|(index, step)| step_check(self, index, step));
-        let invariants = Vec::from_iter(self.invariants.iter().map(|it| invariant_check(self, it)));
-        let mut checks = Vec::from_iter(steps.chain([checkers_check(self)]).chain(messages_check(self)));
-
-        // The check "the end" reports the failures that have no check of their own: no recovery, nondeterminism and ^C.
-        let is_told = checks.iter().any(|check| check.verdict == self.verdict);
-        let is_invariant = self.deciding_invariant().is_some() || self.verdict == Verdict::Undecided;
-        if self.verdict == Verdict::Pass {
-            checks.push(Check::held(THE_END));
-        } else if !(is_told || is_invariant && invariants.iter().any(|check| check.verdict == self.verdict)) {
-            checks.push(Check::new(THE_END, self.verdict, vec![verdict_remark(self)]));
-        }
-        checks.extend(invariants);
+        let mut checks = Vec::from_iter(steps);
+        checks.push(checkers_check(self));
+        checks.extend(self.unsettled.problems.iter().filter_map(|problem| own_check(self, problem)));
+        checks.extend(end_check(self));
+        checks.extend(self.invariants.iter().map(|invariant| invariant_check(self, invariant)));
 
         for (name, program) in &self.programs {
             checks.extend(program.warnings.iter().map(|it| warning_check(name, it, &self.reproduce)));
@@ -32,16 +26,18 @@ impl RunReport {
         checks
     }
 
-    /// Lets a run in which nothing has failed pass only if each of its checks has.
+    /// Sets the verdict to the worst of the checks, and gives its reason.
     pub fn fold_checks(&mut self) {
-        if self.verdict != Verdict::Pass {
-            return;
-        }
-
         let checks = self.checks();
         self.verdict = Verdict::of_checks(&checks);
-        let open = checks.into_iter().find(|check| check.verdict != Verdict::Pass);
-        self.reason = open.map(|mut check| check.remarks.swap_remove(0).message);
+
+        let of_problem = self.unsettled.problems.first().map(|problem| &problem.reason);
+        assert!(of_problem.is_none() || self.verdict != Verdict::Pass, "each problem is under a check");
+
+        // An invariant that is undecided has no problem.
+        let open = checks.iter().find(|check| check.verdict != Verdict::Pass);
+        let reason = of_problem.or(open.map(|check| &check.remarks[0].message));
+        self.reason = reason.filter(|reason| !reason.is_empty()).cloned();
     }
 
     /// Returns the line at which a failed run is reported: that of the failed invariant or step, or of the last step before
@@ -64,9 +60,22 @@ impl RunReport {
         line.max(1)
     }
 
-    /// Returns true if neither a failure nor ^C has ended the run.
-    fn is_unbroken(&self) -> bool {
-        matches!(self.verdict, Verdict::Pass | Verdict::Undecided)
+    /// Returns the verdict of the failure or of the ^C that has ended the run.
+    fn ending(&self) -> Option<Verdict> {
+        match self.deciding_problem()? {
+            ProblemKind::End(verdict) => Some(*verdict),
+            _ => None,
+        }
+    }
+
+    /// Returns a check that has failed. `own` is its verdict in a run that has reached its end.
+    fn failed(&self, name: &str, own: Verdict, remarks: Vec<Remark>) -> Check {
+        Check::new(name, self.ending().unwrap_or(own), remarks)
+    }
+
+    /// Returns true if the run may have ended before the fault that matters, or before the first measurement.
+    fn has_ended_early(&self) -> bool {
+        self.ending().is_some() && !self.steps.iter().all(|step| step.held == Some(true) || step.is_set_aside)
     }
 }
 
@@ -96,7 +105,7 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport) -> Option<Che
     Some(match step.held {
         Some(true) => Check::held(name),
         // A what-if sets steps aside, and an experiment goes on after them or ends before them.
-        _ if step.is_set_aside || report.is_unbroken() => {
+        _ if step.is_set_aside || report.ending().is_none() => {
             Check::excused(name, "it describes the original run")
         }
         None => Check::unfinished(name, Verdict::Undecided, "an earlier step failed"),
@@ -110,14 +119,14 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport) -> Option<Che
                     format!("step {} does not hold: {text}", step.index),
                 )
             };
-            Check::new(name, report.verdict, vec![remark])
+            report.failed(&name, Verdict::Expectation, vec![remark])
         }
     })
 }
 
 fn invariant_check(report: &RunReport, invariant: &InvariantReport) -> Check {
     let name = crate::invariant_title(&invariant.name, 0);
-    let failed = |rule: &str, problem: &str| {
+    let failed = |verdict: Verdict, rule: &str, problem: &str| {
         let causes = report.invariant_causes(invariant);
         let mut detail = invariant.statement();
         if !causes.is_empty() {
@@ -129,88 +138,113 @@ fn invariant_check(report: &RunReport, invariant: &InvariantReport) -> Check {
             reproduce: report.reproduce.clone(),
             ..Remark::new(rule, format!("{name} {problem}"))
         };
-        Check::new(&name, report.verdict, vec![remark])
+        report.failed(&name, verdict, vec![remark])
     };
+    let is_forbidden =
+        |problem| unexpected(report, problem).is_some_and(|found| found.invariant() == Some(&invariant.name));
 
-    // A failed step ends a run, perhaps before the first measurement or the fault that matters.
-    let has_all_steps = report.steps.iter().all(|step| step.held == Some(true) || step.is_set_aside);
     match invariant.status() {
-        InvariantStatus::Broken if invariant.must_break => Check::held(name),
-        InvariantStatus::Broken if report.is_unbroken() => Check::excused(name, "the scenario lets it break"),
-        InvariantStatus::Broken => failed(INVARIANT, "is broken"),
-        InvariantStatus::Reached => Check::held(name),
-        _ if !has_all_steps && !report.is_unbroken() => {
-            Check::unfinished(name, Verdict::Undecided, "the run ended before its last step")
+        _ if report.unsettled.problems.iter().any(is_forbidden) => {
+            failed(Verdict::Violation, INVARIANT, "is broken")
         }
+        InvariantStatus::Broken if invariant.must_break => Check::held(name),
+        InvariantStatus::Broken => Check::excused(name, "the scenario lets it break"),
+        InvariantStatus::Reached => Check::held(name),
+        _ if report.has_ended_early() => Check::unfinished(name, Verdict::Undecided, ENDED_EARLY),
         InvariantStatus::Held => Check::held(name),
         // Another run of a sweep may reach it.
         _ if invariant.kind == InvariantKind::Sometimes => Check::excused(name, "this run did not reach it"),
-        InvariantStatus::NeverMeasured if !report.is_unbroken() => {
-            failed(Verdict::Expectation.name(), "was never measured")
+        InvariantStatus::NeverMeasured => {
+            failed(Verdict::Expectation, Verdict::Expectation.name(), "was never measured")
         }
         _ => Check::undecided(name, invariant.line, invariant.statement()),
     }
 }
 
+/// Returns the violation that a problem is about.
+fn unexpected<'a>(report: &'a RunReport, problem: &Problem) -> Option<&'a ViolationReport> {
+    let ProblemKind::Mismatch(Mismatch::Unexpected(index)) = problem.kind else { return None };
+    Some(&report.violations[index])
+}
+
 fn checkers_check(report: &RunReport) -> Check {
-    let built_in: Vec<&ViolationReport> =
-        report.violations.iter().filter(|v| v.invariant().is_none()).collect();
-    let is_only_own = report.deciding_invariant().is_some() && built_in.iter().all(|v| !v.guaranteed);
-    let held = Check { seconds: report.wall_seconds, ..Check::held("checkers") };
-    if report.verdict != Verdict::Violation || is_only_own {
-        return held;
-    }
+    const NAME: &str = "checkers";
+    let remark = |problem: &Problem| match unexpected(report, problem) {
+        Some(found) if report.invariant_of(found).is_some() => None,
+        Some(found) => Some(violation_remark(report, found, &problem.reason)),
+        None => Some(problem_remark(report, Verdict::Violation, problem)),
+    };
+    let problems = report.unsettled.problems.iter();
+    let mismatches = problems.filter(|problem| matches!(problem.kind, ProblemKind::Mismatch(_)));
+    let remarks = Vec::from_iter(mismatches.filter_map(remark));
 
-    let mut remarks: Vec<Remark> = built_in.iter().map(|v| violation_remark(report, v)).collect();
-
-    // If Kafka allows the finding that fails the run, only the run's reason says why it does.
-    let reason = report.reason.as_deref().unwrap_or_default();
-    let is_deciding = |v: &ViolationReport| reason.starts_with(&v.title());
-    if let Some(index) = built_in.iter().position(|v| !v.guaranteed && is_deciding(v)) {
-        remarks[..=index].rotate_right(1);
-        remarks[0].detail = format!("{reason}\n{}", remarks[0].detail);
-    }
-    if remarks.is_empty() {
-        // A violation that `finally` expects was not found.
-        remarks.push(verdict_remark(report));
-    }
-    Check { verdict: Verdict::Violation, remarks, ..held }
+    let check = if !remarks.is_empty() {
+        report.failed(NAME, Verdict::Violation, remarks)
+    } else if report.has_ended_early() {
+        Check::unfinished(NAME, Verdict::Undecided, ENDED_EARLY)
+    } else {
+        Check::held(NAME)
+    };
+    Check { seconds: report.wall_seconds, ..check }
 }
 
-/// Returns a check if the fate of some messages is unknown. The checkers judge that of the others.
-fn messages_check(report: &RunReport) -> Option<Check> {
-    const NAME: &str = "each acknowledged message was checked";
-    let unchecked = report.counts().unchecked;
-    (unchecked > 0 && report.verdict == Verdict::Undecided).then(|| {
-        let message = format!("{} not checked", counted(unchecked, "acknowledged message"));
-        Check::new(NAME, Verdict::Undecided, vec![Remark { message, ..verdict_remark(report) }])
-    })
+/// Returns the check of a problem that is not about a step, a checker or an invariant.
+fn own_check(report: &RunReport, problem: &Problem) -> Option<Check> {
+    let remarks = |verdict| vec![problem_remark(report, verdict, problem)];
+    match problem.kind {
+        ProblemKind::IdleClients => {
+            let verdict = Verdict::Expectation;
+            Some(report.failed("each client made progress", verdict, remarks(verdict)))
+        }
+        ProblemKind::UncheckedMessages => {
+            let verdict = Verdict::Undecided;
+            Some(Check::new("each acknowledged message was checked", verdict, remarks(verdict)))
+        }
+        ProblemKind::End(_) | ProblemKind::Mismatch(_) | ProblemKind::UnmeasuredInvariant(_) => None,
+    }
 }
 
-fn violation_remark(report: &RunReport, finding: &ViolationReport) -> Remark {
+/// Returns the check of what has ended the run, unless that of a failed step tells it.
+fn end_check(report: &RunReport) -> Option<Check> {
+    const NAME: &str = "the end";
+    let Some(verdict) = report.ending() else { return Some(Check::held(NAME)) };
+
+    // Only a second run shows nondeterminism, so no step tells of that.
+    let is_told = verdict != Verdict::Nondeterministic && report.steps.iter().any(StepReport::fails_run);
+    let remark = || problem_remark(report, verdict, &report.unsettled.problems[0]);
+    (!is_told).then(|| Check::new(NAME, verdict, vec![remark()]))
+}
+
+fn violation_remark(report: &RunReport, finding: &ViolationReport, reason: &str) -> Remark {
     let qualifier = match (&finding.reason, finding.guaranteed) {
         (_, true) => ", a guarantee of this configuration".to_owned(),
         (Some(reason), _) => format!(" ({reason})"),
         (None, _) => String::new(),
     };
+    // If Kafka allows a finding, only the reason says why it fails the run.
+    let explanation = &finding.explanation;
+    let detail = if finding.guaranteed { explanation.clone() } else { format!("{reason}\n{explanation}") };
+
     Remark {
         rule: finding.name.clone(),
         error: false,
         file: None,
         line: line_at(report, finding.at_seconds),
         message: format!("{} on {}{qualifier}", finding.name, finding.subject),
-        detail: finding.explanation.clone(),
+        detail,
         reproduce: report.reproduce.clone(),
     }
 }
 
-fn verdict_remark(report: &RunReport) -> Remark {
-    let reason = report.reason.clone().unwrap_or_default();
-    let rule = report.verdict.name();
+fn problem_remark(report: &RunReport, verdict: Verdict, problem: &Problem) -> Remark {
+    let Problem { kind, reason } = problem;
+    let rule = verdict.name();
+    let is_deciding = report.deciding_problem() == Some(kind);
+
     Remark {
-        error: matches!(report.verdict, Verdict::Crash | Verdict::Nondeterministic),
+        error: matches!(verdict, Verdict::Crash | Verdict::Nondeterministic),
         line: report.failure_line(),
-        detail: report.with_explanation(&reason),
+        detail: if is_deciding { report.with_explanation(reason) } else { reason.clone() },
         reproduce: report.reproduce.clone(),
         ..Remark::new(rule, format!("{rule}: {}", reason.lines().next().unwrap_or_default()))
     }

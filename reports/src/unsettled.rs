@@ -13,12 +13,8 @@ pub struct Unsettled {
     pub would_have_held: bool,
     /// In a run that has reached its end: the chain of a replica that stays out of sync although its broker runs.
     pub out_of_sync: Vec<Cause>,
-    /// The name of the invariant that has decided the verdict.
-    pub invariant: Option<String>,
-    /// The index of the violation that has decided the verdict.
-    pub violation: Option<usize>,
-    /// True if a violation that `finally.violations` requires is missing.
-    pub lacks_violation: bool,
+    /// All that keeps the run from passing. The first one is the reason for the verdict.
+    pub problems: Vec<crate::Problem>,
     /// The checks after the last step that were made, and have held.
     pub met_final_checks: Vec<crate::FinalCheck>,
     /// Names each expectation that did not hold, and that a what-if has set aside.

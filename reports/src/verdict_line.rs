@@ -1,6 +1,6 @@
 //! The line of a run's verdict, whose words must agree with its figures.
 
-use crate::RunReport;
+use crate::{Mismatch, ProblemKind, RunReport, plain};
 
 /// The failures that a scenario has declared and that have occurred, in words such as "the loss".
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,10 +14,7 @@ pub struct Declared {
 impl Declared {
     /// Returns the words that follow PASS, such as "with the loss that the scenario expects".
     pub fn clause(&self) -> Option<String> {
-        let list = |words: &[&str]| match words.split_last()? {
-            (only, []) => Some((*only).to_owned()),
-            (last, others) => Some(format!("{} and {last}", others.join(", "))),
-        };
+        let list = |words: &[&str]| (!words.is_empty()).then(|| plain::list(words));
         Some(match (list(&self.expected), list(&self.allowed)) {
             (None, None) => return None,
             (Some(expected), None) => format!("with {expected} that the scenario expects"),
@@ -42,20 +39,19 @@ impl RunReport {
 
     /// Returns true if the run has failed only because a violation that `finally.violations` requires is missing.
     pub fn lacks_violation(&self) -> bool {
-        self.verdict == crate::Verdict::Violation && self.unsettled.lacks_violation
+        matches!(self.deciding_problem(), Some(ProblemKind::Mismatch(Mismatch::Missing(_))))
     }
 
     /// Returns the rest of the line. It begins with the violation that has failed the run, unless the figures show one.
     pub fn verdict_text(&self) -> String {
         let counts = self.counts();
         let shows_harm = counts.lost > 0 || counts.results.is_some_and(|it| it.missing + it.repeated > 0);
-        let deciding = self.unsettled.violation.and_then(|index| self.violations.get(index));
 
         let figures = self.summary();
         if let Some(clause) = self.unsettled.declared.clause() {
             return format!("{clause}: {}", self.after_replay_result(figures));
         }
-        self.after_replay_result(match deciding.filter(|_| !shows_harm) {
+        self.after_replay_result(match self.deciding_violation().filter(|_| !shows_harm) {
             Some(found) if found.invariant().is_some() => format!("an invariant is broken; {figures}"),
             Some(found) => format!("{}; {figures}", found.name),
             None => figures,

@@ -111,7 +111,7 @@ fn holds(scenario: &Scenario, seed: u64) -> bool {
     })
     .unwrap();
     match ended {
-        Ok(()) => runner.violation_mismatch().is_none(),
+        Ok(()) => runner.mismatches().is_empty(),
         Err(RunFailure::Expectation(_)) => false,
         Err(other) => panic!("{}: {other:?}", scenario.name),
     }

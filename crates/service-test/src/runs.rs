@@ -217,8 +217,7 @@ impl Run {
         let report = &mut self.result.report;
         self.is_rejected = report.verdict == Verdict::Pass;
         if matches!(report.verdict, Verdict::Pass | Verdict::Expectation) {
-            report.verdict = Verdict::Expectation;
-            report.reason = Some(reason);
+            report.overrule(Verdict::Expectation, reason);
         }
         self
     }

@@ -1,7 +1,7 @@
 //! Compares a run with the one that a record file or a saved failure has stored: its digest, and its failure.
 
-use reports::Verdict;
 use reports::replay::{ReplayReport, ReplayResult};
+use reports::{RunReport, Verdict};
 use scenario::Scenario;
 use scenario::text::quote_path;
 use search::sweep::failure_id::FailureId;
@@ -76,6 +76,20 @@ impl Repetition {
         outcome.report.scope.replay = Some(Box::new(replay));
     }
 
+    /// Leaves a replay undecided if it was another run than the recorded one, and has passed where that one failed. The
+    /// failure may be gone, or the seed may have missed it.
+    pub fn require_reproduction(self, report: &mut RunReport) {
+        let is_missed =
+            |replay: &ReplayReport| replay.result == ReplayResult::NotReproduced && !replay.same_digest;
+        let has_missed = self.is_of_recorded_run() && report.scope.replay.as_deref().is_some_and(is_missed);
+
+        if has_missed && report.verdict == Verdict::Pass {
+            let reason =
+                "this build makes another run of the seed, which may have missed the failure by chance";
+            report.overrule(Verdict::Undecided, reason.to_owned());
+        }
+    }
+
     /// Says on standard error whether the digest was the recorded one, unless the verdict says so.
     pub fn print_digest_note(self, input: &Input, outcome: &Outcome, is_quiet: bool) {
         let is_comparable = self.is_of_recorded_run() && outcome.report.verdict != Verdict::Interrupted;
@@ -119,8 +133,8 @@ fn check_digest(record: &Record, scenario: &Scenario, outcome: &mut Outcome) {
         Some(_) => " A seed repeats only with the same program, libraries and kind of machine.",
         None => "",
     };
-    outcome.report.verdict = Verdict::Nondeterministic;
-    outcome.report.reason = Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
+    let reason = format!("The recorded digest is {}. {location}{hint}", record.trail.end);
+    outcome.report.overrule(Verdict::Nondeterministic, reason);
 }
 
 /// Returns `None` if the input does not say how its run has ended.

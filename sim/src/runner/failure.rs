@@ -86,14 +86,3 @@ impl From<TargetError> for RunFailure {
         RunFailure::expectation(error)
     }
 }
-
-/// The first difference between the findings of a run and those that its scenario allows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Mismatch {
-    /// The index of a finding that is not allowed.
-    Unexpected(usize),
-    /// The name of a checker that had to find something.
-    Missing(String),
-    /// `finally.fail_on_loss` rules out a loss that the ledger counts, and no `lost-write` reports it.
-    Loss,
-}

@@ -53,12 +53,14 @@ use crate::observer::recording::Recording;
 pub use census::CensusEntry;
 pub use checkpoint::Checkpoint;
 use environment::apache;
-pub use failure::{Mismatch, RunFailure, StepFailure};
+pub use failure::{RunFailure, StepFailure};
 pub use finish::report::effective_options;
 pub use finish::unread::GroupAccount;
 use handle::Handle;
 pub use invariants::CustomInvariant;
+pub use reports::Mismatch;
 pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
+pub use scope::{fault_steps, injects_fault};
 use script::{NoScript, Script};
 pub use snapshots::DumpedProcess;
 pub use steps::intercepts::uses_intercepts;
@@ -318,8 +320,8 @@ fn outcome(
     runner.focus_film_on_invariant(&report);
     let (trace, traced_calls) = trace_lines(&mut world);
 
-    let mismatch = runner.violation_mismatch().map(|(mismatch, _)| mismatch);
-    runner.replay.log.lacks_violation = result.is_ok() && matches!(mismatch, Some(Mismatch::Missing(_)));
+    let mismatch = report.mismatch().cloned();
+    runner.replay.log.lacks_violation = report.lacks_violation();
     Outcome {
         report,
         node_logs: if options.node_logs {

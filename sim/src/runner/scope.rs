@@ -6,15 +6,19 @@ use reports::RunReport;
 use reports::scope::{FaultStep, IdleClient, Scope, Unapplied, UnappliedFault, Work};
 use scenario::{Client, ClientKind, Scenario, Target, Verb};
 
-use super::ScenarioRunner;
 use super::environment::{ClusterProbe, apache};
+use super::{PlannedStep, ScenarioRunner};
 use crate::observer::mirrors::StartedFlow;
 
 impl ScenarioRunner {
     /// Returns the scope of a report whose other parts are complete.
     pub(super) fn scope(&self, probe: &impl ClusterProbe, report: &RunReport) -> Scope {
         let mut scope = self.observer.fault_scope(probe.world());
-        scope.fault_steps = self.fault_steps(&scope);
+        let unapplied = BTreeSet::from_iter(scope.unapplied_faults.iter().map(|fault| &fault.step));
+        scope.fault_steps = fault_steps(&self.scenario, &self.plan, |PlannedStep { label, .. }| {
+            let is_applied = scope.applied_steps.contains(label);
+            (is_applied || unapplied.contains(label)).then_some(is_applied)
+        });
         scope.withheld_faults.clone_from(&self.withheld_faults);
         scope.kafka_version =
             self.scenario.distribution().map(|distribution| distribution.version().to_owned());
@@ -46,35 +50,6 @@ impl ScenarioRunner {
             *reason = self.scenario.secrets.hide_known(reason).into_owned();
         }
         scope
-    }
-
-    /// Returns the user's steps whose faults have been counted in `scope`. All rounds of a `repeat` are one step.
-    fn fault_steps(&self, scope: &Scope) -> Vec<FaultStep> {
-        if self.scenario.is_generated {
-            return Vec::new();
-        }
-
-        let unapplied = BTreeSet::from_iter(scope.unapplied_faults.iter().map(|fault| &fault.step));
-        let mut steps: Vec<FaultStep> = Vec::new();
-        for planned in self.plan.iter() {
-            let applied = scope.applied_steps.contains(&planned.label);
-            let is_optional = matches!(&planned.step.verb, Verb::Intercept(intercept) if intercept.optional);
-            if is_optional || !applied && !unapplied.contains(&planned.label) {
-                continue;
-            }
-
-            let step = planned.label.split_once(' ').map_or(planned.label.as_str(), |(step, _)| step);
-            match steps.iter_mut().find(|known| known.step == step) {
-                Some(known) => known.applied |= applied,
-                None => steps.push(FaultStep {
-                    step: step.to_owned(),
-                    verb: planned.step.verb.kind().word().to_owned(),
-                    line: planned.step.line,
-                    applied,
-                }),
-            }
-        }
-        steps
     }
 
     /// Warns of the nodes, the poisoned messages and the inputs of consumers that a complete run has never used.
@@ -155,8 +130,38 @@ fn idle_mirror(flows: &[StartedFlow], report: &RunReport) -> Option<IdleClient> 
     Some(IdleClient { reason: Some(reason.to_owned()), name, work: Work::Copy })
 }
 
+/// Returns the faults that the user has written. All rounds of a `repeat` are one step. `has_effect` returns `None` for a
+/// step that does not count as a fault.
+pub fn fault_steps(
+    scenario: &Scenario,
+    plan: &[PlannedStep],
+    has_effect: impl Fn(&PlannedStep) -> Option<bool>,
+) -> Vec<FaultStep> {
+    if scenario.is_generated {
+        return Vec::new();
+    }
+
+    let mut steps: Vec<FaultStep> = Vec::new();
+    for planned in plan {
+        let is_optional = matches!(&planned.step.verb, Verb::Intercept(intercept) if intercept.optional);
+        let Some(applied) = has_effect(planned).filter(|_| !is_optional) else { continue };
+
+        let step = planned.label.split_once(' ').map_or(planned.label.as_str(), |(step, _)| step);
+        match steps.iter_mut().find(|known| known.step == step) {
+            Some(known) => known.applied |= applied,
+            None => steps.push(FaultStep {
+                step: step.to_owned(),
+                verb: planned.step.verb.kind().word().to_owned(),
+                line: planned.step.line,
+                applied,
+            }),
+        }
+    }
+    steps
+}
+
 /// To stop a producer only ends the workload.
-pub(super) fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
+pub fn injects_fault(scenario: &Scenario, verb: &Verb) -> bool {
     let is_producer = |target: &Target| {
         let mut producers = scenario.clients.iter().filter(|it| it.kind.declared().makes_inputs());
         matches!(target, Target::Name(name) if producers.any(|it| it.name == *name || it.processes().contains(name)))

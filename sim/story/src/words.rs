@@ -1,5 +1,7 @@
 //! Formats numbers, durations and lists as the page does.
 
+pub use reports::plain::list;
+
 use crate::spans::Micros;
 
 /// `19.294 s`
@@ -23,15 +25,6 @@ pub fn duration(time: Micros) -> String {
 pub fn count(number: i64) -> String {
     let sign = if number < 0 { "-" } else { "" };
     format!("{sign}{}", reports::plain::thousands(number.unsigned_abs()))
-}
-
-/// `1, 2 and 3`
-pub fn list<T: ToString>(items: &[T]) -> String {
-    let words: Vec<String> = items.iter().map(T::to_string).collect();
-    match words.split_last() {
-        Some((last, before)) if !before.is_empty() => format!("{} and {last}", before.join(", ")),
-        _ => words.concat(),
-    }
 }
 
 /// Like [`list`], but a long list ends with `and 44 more`.

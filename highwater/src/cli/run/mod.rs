@@ -87,6 +87,9 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     output.extend_options(scenario, &mut options);
     let mut outcome = simulate(args, &run, &options, &handle)?;
     run.repetition.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
+    if args.is_replay {
+        run.repetition.require_reproduction(&mut outcome.report);
+    }
     outcome.report.what_if = match original {
         Some(original) => original.beside(scenario, &outcome.report),
         None => what_if::offer(run.as_what_if.as_ref(), scenario, &outcome.report),
@@ -245,11 +248,9 @@ fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outc
     };
     let second = runner::run(scenario, &again)?;
     if second.report.verdict == Verdict::Interrupted {
-        first.report.verdict = Verdict::Interrupted;
-        first.report.reason = None;
+        first.report.overrule(Verdict::Interrupted, String::new());
     } else if let Some(difference) = runner::determinism::first_difference(first, &second) {
-        first.report.verdict = Verdict::Nondeterministic;
-        first.report.reason = Some(difference);
+        first.report.overrule(Verdict::Nondeterministic, difference);
     }
     Ok(())
 }

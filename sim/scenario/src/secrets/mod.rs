@@ -150,7 +150,8 @@ impl Secrets {
             invariant.into_iter().chain([&mut violation.explanation])
         });
         let invariants = report.invariants.iter_mut().flat_map(reports::InvariantReport::texts_mut);
-        let violations = violations.chain(invariants).chain(&mut report.unsettled.invariant);
+        let problems = report.unsettled.problems.iter_mut().map(|problem| &mut problem.reason);
+        let violations = violations.chain(invariants).chain(problems);
         let crashes = report.programs.values_mut().flat_map(|program| &mut program.crashes);
         let crashes = crashes.flat_map(|crash| [&mut crash.text, &mut crash.error, &mut crash.signature]);
         for text in

@@ -347,6 +347,5 @@ fn describe(audit: &Audit, applied: &[(&Change, Applied)]) -> Option<String> {
         let phrase = format!("{new}{place}{old}{method}");
         phrases.extend((!phrases.contains(&phrase)).then_some(phrase));
     }
-    let last = phrases.pop()?;
-    Some(if phrases.is_empty() { last } else { format!("{} and {last}", phrases.join(", ")) })
+    (!phrases.is_empty()).then(|| reports::plain::list(&phrases))
 }

@@ -20,14 +20,23 @@ use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
 type Found<'a> = (ClusterId, &'a Finding);
 
 impl ScenarioRunner {
-    /// Describes the first thing in which the checkers' results differ from what `finally` declares.
-    pub fn violation_mismatch(&self) -> Option<(Mismatch, String)> {
+    /// Describes all in which the checkers' results differ from what `finally` declares, the most telling first.
+    pub fn mismatches(&self) -> Vec<(Mismatch, String)> {
         let findings = self.observer.findings();
-        self.forbidden_finding(&findings)
-            .or_else(|| self.broken_guarantee(&findings))
-            .or_else(|| self.forbidden_loss(&findings))
-            .or_else(|| self.undeclared_harm(&findings))
-            .or_else(|| self.missing_finding(&findings))
+        let found = (self.forbidden_findings(&findings).into_iter())
+            .chain(self.broken_guarantees(&findings))
+            .chain(self.forbidden_loss(&findings))
+            .chain(self.undeclared_harm(&findings))
+            .chain(self.missing_findings(&findings));
+
+        // Several rules can object to one finding.
+        let mut mismatches: Vec<(Mismatch, String)> = Vec::new();
+        for (mismatch, reason) in found {
+            if mismatches.iter().all(|(known, _)| *known != mismatch) {
+                mismatches.push((mismatch, reason));
+            }
+        }
+        mismatches
     }
 
     /// Describes the acknowledged messages of which nobody knows whether they are there, unless that is declared.
@@ -83,27 +92,31 @@ impl ScenarioRunner {
         names
     }
 
-    /// Describes a finding that `lacks` names, or that a plain list does not name.
-    fn forbidden_finding(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+    /// Describes the findings that `lacks` names, or that a plain list does not name.
+    fn forbidden_findings(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
         let declared = &self.scenario.finally.violations;
-        if declared.is_exhaustive && !self.may_add_violation() {
-            let index = self.most_direct(findings, |found| !self.is_listed(&declared.has, found))?;
-            return Some(self.unexpected(findings, index, "is not listed in finally.violations"));
-        }
-
-        let index = self.most_direct(findings, |found| self.is_listed(&declared.lacks, found))?;
-        Some(self.unexpected(findings, index, "is ruled out by finally.violations"))
+        let (indices, problem) = if declared.is_exhaustive && !self.may_add_violation() {
+            let is_unlisted = |found: &Found<'_>| !self.is_listed(&declared.has, found);
+            (self.most_direct_first(findings, is_unlisted), "is not listed in finally.violations")
+        } else {
+            let is_ruled_out = |found: &Found<'_>| self.is_listed(&declared.lacks, found);
+            (self.most_direct_first(findings, is_ruled_out), "is ruled out by finally.violations")
+        };
+        indices.into_iter().map(|index| self.unexpected(findings, index, problem)).collect()
     }
 
-    fn broken_guarantee(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+    fn broken_guarantees(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
         let is_broken =
             |found: &Found<'_>| found.1.exemption_kind.is_none() && !self.is_expected(found, findings);
-        let index = self.most_direct(findings, is_broken)?;
-        let broken = match &findings[index].1.violation.detail {
-            Detail::Program { summary, .. } => (Mismatch::Unexpected(index), summary.clone()),
-            _ => self.unexpected(findings, index, "violates a guarantee of this configuration"),
+        let describe = |index: usize| {
+            let violation = &findings[index].1.violation;
+            let reason = match &violation.detail {
+                Detail::Program { summary, .. } => summary.clone(),
+                _ => format!("{} violates a guarantee of this configuration", self.title(&findings[index])),
+            };
+            (Mismatch::Unexpected(index), self.advise_on_has(reason, violation.checker))
         };
-        Some(self.advise_on_has(broken, &self.scenario.finally.violations.has))
+        self.most_direct_first(findings, is_broken).into_iter().map(describe).collect()
     }
 
     /// Describes the messages that the ledger counts as lost, if `finally.fail_on_loss` is set.
@@ -136,36 +149,35 @@ impl ScenarioRunner {
     }
 
     /// Describes harm to a message that Kafka allows, and that the scenario does not.
-    fn undeclared_harm(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+    fn undeclared_harm(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
         let is_undeclared = |found: &Found<'_>| {
             found.1.is_harm()
                 && !self.is_expected(found, findings)
                 && !self.is_listed(&self.scenario.finally.violations.allow, found)
                 && !self.is_left_to_delivery(found)
         };
-        let index = self.most_direct(findings, is_undeclared)?;
-
-        let finding = findings[index].1;
-        let cause = finding.exemption_kind.expect("a broken guarantee was looked for first");
-        let advice = self.how_to_allow(finding.violation.checker);
-        let problem =
-            format!("is allowed by Kafka ({cause}), but not by the scenario. To accept it, {advice}");
-        Some(self.unexpected(findings, index, &problem))
+        let describe = |index: usize| {
+            let finding = findings[index].1;
+            let cause = finding.exemption_kind?;
+            let advice = self.how_to_allow(finding.violation.checker);
+            let problem =
+                format!("is allowed by Kafka ({cause}), but not by the scenario. To accept it, {advice}");
+            Some(self.unexpected(findings, index, &problem))
+        };
+        self.most_direct_first(findings, is_undeclared).into_iter().filter_map(describe).collect()
     }
 
-    fn missing_finding(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+    fn missing_findings(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
         if self.may_prevent_violation() {
-            return None;
+            return Vec::new();
         }
 
         let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
-        let mut required = self.scenario.finally.violations.has.iter();
-        let missing = required
-            .find(|entry| has_run(&entry.name) && !findings.iter().any(|found| self.matches(entry, found)))?;
-        Some((
-            Mismatch::Missing(missing.name.clone()),
-            format!("{} was expected and not found", missing.name),
-        ))
+        let required = self.scenario.finally.violations.has.iter();
+        required
+            .filter(|entry| has_run(&entry.name) && !findings.iter().any(|found| self.matches(entry, found)))
+            .map(|it| (Mismatch::Missing(it.name.clone()), format!("{} was expected and not found", it.name)))
+            .collect()
     }
 
     /// Returns true if `has` names a finding, or another finding of the same event.
@@ -225,16 +237,13 @@ impl ScenarioRunner {
     }
 
     /// Adds to the reason for a broken guarantee how `has` could expect it too.
-    fn advise_on_has(
-        &self,
-        (mismatch, reason): (Mismatch, String),
-        has: &[DeclaredViolation],
-    ) -> (Mismatch, String) {
-        let (Mismatch::Unexpected(index), [_, ..]) = (&mismatch, has) else { return (mismatch, reason) };
+    fn advise_on_has(&self, reason: String, checker: Checker) -> String {
+        if self.scenario.finally.violations.has.is_empty() {
+            return reason;
+        }
 
-        let checker = self.observer.findings()[*index].1.violation.checker;
         let advice = format!("If you expect this too, add \"{checker}\" to \"has\" in finally.violations");
-        (mismatch, format!("{}. {advice}", reason.trim_end_matches('.')))
+        format!("{}. {advice}", reason.trim_end_matches('.'))
     }
 
     /// Fails if `lacks` forbids a violation on a topic or a group that has never existed, and so has checked nothing.
@@ -272,18 +281,20 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Returns the index of the selected finding that names the event of the first most directly. The effects of a loss
-    /// are often detected before the loss itself.
-    fn most_direct(&self, findings: &[Found<'_>], selects: impl Fn(&Found<'_>) -> bool) -> Option<usize> {
-        let indices: Vec<usize> = (0..findings.len()).filter(|index| selects(&findings[*index])).collect();
+    /// Returns the indices of the selected findings. They begin with the one that names the event of the earliest most
+    /// directly, because the effects of a loss are often detected before the loss itself.
+    fn most_direct_first(&self, findings: &[Found<'_>], selects: impl Fn(&Found<'_>) -> bool) -> Vec<usize> {
+        let mut indices: Vec<usize> =
+            (0..findings.len()).filter(|index| selects(&findings[*index])).collect();
         if indices.is_empty() {
-            return None;
+            return indices;
         }
 
         let all = self.violation_reports();
         let candidates: Vec<ViolationReport> = indices.iter().map(|index| all[*index].clone()).collect();
         let primary = candidates[0].primary(&candidates);
-        indices.into_iter().find(|index| all[*index] == *primary)
+        indices.sort_by_key(|index| all[*index] != *primary);
+        indices
     }
 }
 

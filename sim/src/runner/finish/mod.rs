@@ -5,6 +5,7 @@ mod declared;
 mod final_read;
 pub(super) mod leave_down;
 mod ledger;
+mod problems;
 mod programs;
 mod progress;
 pub(crate) mod report;
@@ -26,6 +27,9 @@ use super::recovery::UnreadCursor;
 use super::steps::evaluate::View;
 use super::{RunFailure, ScenarioRunner};
 
+/// The result of checking `finally.expect`.
+type Expectations = Result<(), RunFailure>;
+
 impl ScenarioRunner {
     /// Ends the run after its last step.
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
@@ -46,36 +50,62 @@ impl ScenarioRunner {
         self.end_intercepts(env)?;
         env.deliver_events(self);
         self.observer.timeline.begin_closing();
-        let mut before_restoring = None;
-        let drained = async {
-            self.drain(env).await?;
-            let unreadable = if may_restore { self.unreadable_partitions(env.probe()) } else { Vec::new() };
-            if !unreadable.is_empty() {
-                // The user's conditions are about the cluster as the steps have left it.
-                self.end_invariants_except_on_logs(env.probe());
-                before_restoring = Some(self.check_final_expectations(env, |it| !reads_logs(it)));
-                self.restore_to_read(env, &unreadable).await?;
-            }
-            self.read_all_topics(env).await
-        }
-        .await;
+
+        let read = self.drain_and_read(env, may_restore).await;
         self.select(ClusterId::FIRST);
-        if matches!(drained, Ok(()) | Err(RunFailure::Liveness(_))) {
+        if matches!(read, Ok(_) | Err(RunFailure::Liveness(_))) {
             self.for_each_cluster(|runner| {
                 let hanging = env.probe().hanging_transactions(runner);
                 runner.observer.hanging(env.now(), &hanging);
             });
         }
-        drained?;
+        let before_restoring = read?;
+
+        self.close_ledgers(env);
+        self.end_invariants(env.probe());
+        self.check_finally(env, before_restoring)
+    }
+
+    /// Lets the clients catch up, and reads all topics. If the cluster had to be restored for that, returns the result
+    /// that the final expectations on its state had before.
+    async fn drain_and_read<E: Environment>(
+        &mut self,
+        env: &mut E,
+        may_restore: bool,
+    ) -> Result<Option<Expectations>, RunFailure> {
+        self.drain(env).await?;
+
+        let unreadable = if may_restore { self.unreadable_partitions(env.probe()) } else { Vec::new() };
+        let mut before_restoring = None;
+        if !unreadable.is_empty() {
+            // The user's conditions are about the cluster as the steps have left it.
+            self.end_invariants_except_on_logs(env.probe());
+            before_restoring = Some(self.check_final_expectations(env, |it| !reads_logs(it)));
+            self.restore_to_read(env, &unreadable).await?;
+        }
+
+        self.read_all_topics(env).await?;
+        Ok(before_restoring)
+    }
+
+    fn close_ledgers<E: Environment>(&mut self, env: &mut E) {
         if self.observer.checkers.ledger_partitions().any(|(.., needs_records)| needs_records) {
             env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
         }
-        let of_programs = self.observer.cluster_of_programs();
+
         // The findings about programs are the last ones.
+        let of_programs = self.observer.cluster_of_programs();
         for id in self.cluster_ids().filter(|id| *id != of_programs).chain([of_programs]) {
             self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
         }
-        self.end_invariants(env.probe());
+    }
+
+    /// Makes the checks that need the whole run. `before_restoring` is the result of [`ScenarioRunner::drain_and_read`].
+    fn check_finally<E: Environment>(
+        &mut self,
+        env: &mut E,
+        before_restoring: Option<Expectations>,
+    ) -> Result<(), RunFailure> {
         self.deferred_failure.take().map_or(Ok(()), Err)?;
         self.check_result_commands()?;
         let fired = self.check_intercepts_fired();
@@ -86,11 +116,13 @@ impl ScenarioRunner {
         if self.fails_final_check(FinalCheck::BackgroundCommands, printed.is_ok()) {
             return printed;
         }
+
         self.check_topics_of_violations()?;
         self.warn_of_unused_parts();
         let was_restored = before_restoring.transpose()?.is_some();
         self.check_final_expectations(env, |it| !was_restored || reads_logs(it))?;
         self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
+
         // This can take time, which must not help an expectation.
         env.simulator().map_or(Ok(()), |sim| self.check_background_work(sim))
     }

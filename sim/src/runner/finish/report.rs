@@ -1,15 +1,16 @@
-//! Builds the report of a run, and decides its verdict.
+//! Builds the report of a run.
 
 use std::collections::BTreeMap;
 
 use checkers::Subject;
 use checkers::suite::Finding;
-use reports::{ClientReport, GroupReport, PartitionReport, RunReport, Verdict, ViolationReport, condense};
+use reports::{
+    ClientReport, GroupReport, PartitionReport, Problem, ProblemKind, RunReport, Verdict, ViolationReport,
+};
 use scenario::{ClientKind, Cluster, Scenario};
 
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
-use crate::runner::recovery::pending;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
 use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
@@ -23,17 +24,6 @@ impl ScenarioRunner {
         result: &Result<(), RunFailure>,
         reproduce: &str,
     ) -> RunReport {
-        let (verdict, why) = match result {
-            Ok(()) => self.final_verdict(),
-            Err(RunFailure::Expectation(reason)) => (Verdict::Expectation, Some(reason.to_string())),
-            Err(RunFailure::Liveness(reason)) => (
-                Verdict::Liveness,
-                Some(pending::failure_message(reason, &self.pending_in_all_clusters(probe))),
-            ),
-            Err(RunFailure::CpuLimit(reason)) => (Verdict::Liveness, Some(reason.clone())),
-            Err(RunFailure::Crash(reason)) => (Verdict::Crash, Some(reason.clone())),
-            Err(RunFailure::Interrupted) => (Verdict::Interrupted, None),
-        };
         let scenario = &self.scenario;
         let (mut programs, mut groups, mut partitions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         let mut ledger = self.observer.ledger_report(scenario);
@@ -67,8 +57,8 @@ impl ScenarioRunner {
             about: scenario.about.clone(),
             seed: self.seed,
             digest: String::new(),
-            verdict,
-            reason: why,
+            verdict: Verdict::Undecided,
+            reason: None,
             unsettled: self.unsettled(probe, result),
             proof: None,
             unproved: None,
@@ -94,7 +84,7 @@ impl ScenarioRunner {
             mirrors: self.mirror_reports(probe),
             scope: Default::default(),
             options: effective_options(scenario),
-            ribbon: self.ribbon(),
+            ribbon: None,
             timeline: self.observer.timeline.entries.clone(),
             partitions,
             coverage: self.observer.coverage.report(&scenario.sometimes),
@@ -124,31 +114,21 @@ impl ScenarioRunner {
                 .extend(crate::runner::environment::releases::ignored_settings(world, &self.scenario));
             report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
         }
-        if result.is_ok() {
-            self.name_deciding_invariant(&mut report);
-        }
-        self.add_results_of_checks(&mut report);
-        self.lead_with_missing_feature(&mut report);
-        report.scope = self.scope(probe, &report);
-        report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
-        report.fold_checks();
-        scenario.secrets.hide_in_report(&mut report);
-        report
-    }
 
-    fn add_results_of_checks(&self, report: &mut RunReport) {
+        report.unsettled.problems = self.problems(probe, result, &report);
+        self.lead_with_missing_feature(&mut report);
+        report.fold_checks();
+
         report.unsettled.met_final_checks.clone_from(&self.met_final_checks);
-        report.unsettled.set_aside = self.unmet_and_set_aside(report);
+        report.unsettled.set_aside = self.unmet_and_set_aside(&report);
         if report.verdict == Verdict::Pass {
             report.unsettled.declared = self.declared_failures();
         }
-        if report.verdict == Verdict::Violation {
-            match self.violation_mismatch() {
-                Some((Mismatch::Unexpected(index), _)) => report.unsettled.violation = Some(index),
-                Some((Mismatch::Missing(_), _)) => report.unsettled.lacks_violation = true,
-                Some((Mismatch::Loss, _)) | None => {}
-            }
-        }
+        report.ribbon = self.ribbon(report.mismatch());
+        report.scope = self.scope(probe, &report);
+        report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
+        scenario.secrets.hide_in_report(&mut report);
+        report
     }
 
     /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs
@@ -158,9 +138,11 @@ impl ScenarioRunner {
         let mut warnings =
             programs.flat_map(|(client, _)| self.observer.programs.missing_features(&client.name));
         let Some(warning) = warnings.next() else { return };
-        let Some(reason) = report.reason.as_mut().filter(|_| report.verdict != Verdict::Crash) else {
+        let Some(Problem { kind, reason }) = report.unsettled.problems.first_mut() else { return };
+        if matches!(kind, ProblemKind::End(Verdict::Crash | Verdict::Interrupted)) {
             return;
-        };
+        }
+
         *reason = format!("{warning}. Also: {reason}");
         report.warnings.retain(|other| *other != warning);
     }
@@ -178,13 +160,13 @@ impl ScenarioRunner {
         }
     }
 
-    fn ribbon(&self) -> Option<reports::Ribbon> {
+    fn ribbon(&self, mismatch: Option<&Mismatch>) -> Option<reports::Ribbon> {
         // The history does not tell equally named partitions of several clusters apart.
         if self.scenario.clusters().count() > 1 {
             return None;
         }
-        let index = match self.violation_mismatch() {
-            Some((Mismatch::Unexpected(index), _)) => index,
+        let index = match mismatch {
+            Some(Mismatch::Unexpected(index)) => *index,
             _ => 0,
         };
         let partition = self.observer.findings().get(index).and_then(|(_, it)| it.violation.partition());
@@ -192,23 +174,6 @@ impl ScenarioRunner {
             .timeline
             .isr_history
             .ribbon(&self.scenario.cluster, partition, |at| self.observer.seconds(at))
-    }
-
-    /// Returns the verdict of a run that reached its end, with the reason unless it passed.
-    fn final_verdict(&self) -> (Verdict, Option<String>) {
-        if let Some((_, reason)) = self.violation_mismatch() {
-            return (Verdict::Violation, Some(reason));
-        }
-        if let Some(reason) = self.unmeasured_invariant() {
-            return (Verdict::Expectation, Some(reason));
-        }
-        if !self.stalled_clients.is_empty() {
-            return (Verdict::Expectation, Some(condense::list(self.stalled_clients.iter(), "; ")));
-        }
-        match self.unchecked_messages() {
-            Some(reason) => (Verdict::Undecided, Some(reason)),
-            None => (Verdict::Pass, None),
-        }
     }
 
     pub(super) fn violation_reports(&self) -> Vec<ViolationReport> {

@@ -8,7 +8,7 @@ mod closure;
 mod outputs;
 mod stated;
 
-use reports::{InvariantKind, InvariantOutcome, InvariantReport, Tone};
+use reports::{InvariantOutcome, InvariantReport, Tone};
 use scenario::Invariant;
 use scenario::condition::Input;
 use world::{SimTime, World};
@@ -219,19 +219,6 @@ impl ScenarioRunner {
             }
         }
         reports
-    }
-
-    /// Describes the first invariant that has checked nothing.
-    pub(super) fn unmeasured_invariant(&self) -> Option<String> {
-        self.invariant_reports().into_iter().find_map(|report| match report.outcome {
-            InvariantOutcome::NeverMeasured { reason } if report.kind != InvariantKind::Sometimes => {
-                Some(format!(
-                    "the invariant \"{}\" on line {} had nothing to measure: {reason}",
-                    report.name, report.line
-                ))
-            }
-            _ => None,
-        })
     }
 
     /// Says which invariants a short breach could have escaped.

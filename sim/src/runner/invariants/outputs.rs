@@ -1,33 +1,16 @@
-//! Points the report and the film of a run to the invariant that has decided its verdict.
+//! Points the film of a run to the invariant that has decided its verdict.
 
 use history::film::format::{Focus, FocusKind, Harm};
-use reports::{InvariantKind, InvariantReport, InvariantStatus, RunReport, Verdict};
+use reports::{RunReport, Verdict};
 
+use crate::runner::ScenarioRunner;
 use crate::runner::steps::expectation::focus_of;
-use crate::runner::{Mismatch, ScenarioRunner};
 
 impl ScenarioRunner {
-    /// Names the invariant that fails a run which has reached its end. A broken one becomes the reason for the verdict.
-    pub(in crate::runner) fn name_deciding_invariant(&self, report: &mut RunReport) {
-        let is_unmeasured = |it: &&InvariantReport| {
-            it.status() == InvariantStatus::NeverMeasured && it.kind != InvariantKind::Sometimes
-        };
-        if report.verdict == Verdict::Expectation {
-            report.unsettled.invariant =
-                report.invariants.iter().find(is_unmeasured).map(|it| it.name.clone());
-        } else if report.verdict == Verdict::Violation
-            && let Some((Mismatch::Unexpected(index), _)) = self.violation_mismatch()
-            && let Some(invariant) = report.invariant_of(&report.violations[index]).cloned()
-        {
-            report.reason = Some(invariant.statement());
-            report.unsettled.invariant = Some(invariant.name);
-        }
-    }
-
     /// Lets the film open on the broken invariant that fails the run, or on the first one that a passing run requires.
     pub(in crate::runner) fn focus_film_on_invariant(&mut self, report: &RunReport) {
         let is_shown = |name: &str| {
-            report.verdict == Verdict::Pass || report.unsettled.invariant.as_deref() == Some(name)
+            report.verdict == Verdict::Pass || report.deciding_invariant().is_some_and(|it| it.name == name)
         };
         let Some(index) = report.violations.iter().position(|it| it.invariant().is_some_and(is_shown)) else {
             return;
