@@ -7,7 +7,8 @@ pub fn allowed(document: &Value) -> Value {
     let mut document = document.clone();
     let violations = &mut document["finally"]["violations"];
     if violations.is_null() {
-        *violations = scenario::Checker::allow_all_harm();
+        *violations =
+            serde_json::json!({ "allow": scenario::Checker::HARMS.map(|(checker, _)| checker.name()) });
     }
     document
 }

@@ -232,11 +232,6 @@ impl Checker {
         Checker::HARMS.iter().find(|(checker, _)| *checker == self).map(|(_, words)| *words)
     }
 
-    /// Returns `finally.violations` for a generated scenario that looks only for broken guarantees.
-    pub fn allow_all_harm() -> serde_json::Value {
-        serde_json::json!({ "allow": Checker::HARMS.map(|(checker, _)| checker.name()) })
-    }
-
     /// The checkers of the nodes' health, which run after the last expectation.
     pub const OF_NODE_HEALTH: [Checker; 5] = [
         Checker::BrokerFollowsMetadata,

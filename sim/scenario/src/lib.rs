@@ -10,6 +10,7 @@
 // Each module imports only those of earlier groups.
 mod checker_names;
 pub mod events;
+mod generated;
 pub mod text;
 pub mod units;
 
@@ -66,6 +67,7 @@ pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
 pub use format::violations::{DeclaredViolation, DeclaredViolations};
 pub use format::what_if::{ScenarioSource, SetAside};
+pub use generated::allow_possible_harm;
 pub use recovery::MAX_ERRORS;
 pub use reports::InvariantKind;
 pub use syntax::{nearest, read, schema, tree};

@@ -23,6 +23,7 @@ use entry::Entry;
 /// The findings of failures that no checker reports, such as a program that crashes in a loop.
 const NOT_RECOVERED: &str = "not-recovered";
 const CANNOT_RUN: &str = "cannot-run";
+const UNCHECKED: &str = Checker::Unseen.name();
 
 static LIBRARY_BUGS: LazyLock<Vec<Entry>> = LazyLock::new(|| {
     entry::parse(include_str!("library-bugs.json")).expect("the list of library bugs is valid")
@@ -65,7 +66,11 @@ impl Finding {
             })
             .collect();
         if findings.is_empty() || report.verdict == Verdict::Expectation {
-            let name = if report.verdict == Verdict::Liveness { NOT_RECOVERED } else { CANNOT_RUN };
+            let name = match report.verdict {
+                Verdict::Liveness => NOT_RECOVERED,
+                Verdict::Undecided => UNCHECKED,
+                _ => CANNOT_RUN,
+            };
             findings.push(Finding::new(run, name, printed));
         }
 
@@ -101,6 +106,7 @@ pub fn failure_id(name: &str, mistake: Option<String>) -> FailureId {
     match name {
         NOT_RECOVERED => FailureId::of_verdict(Verdict::Liveness),
         CANNOT_RUN => FailureId::of_verdict(Verdict::Expectation),
+        UNCHECKED => FailureId::of_verdict(Verdict::Undecided),
         checker => FailureId::Violation { checker: checker.to_owned(), exemption: None, mistake },
     }
 }

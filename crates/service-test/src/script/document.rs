@@ -69,7 +69,7 @@ impl Setup {
             "finally": { "restore": true, "within": seconds(self.time_to_catch_up(episodes)) },
         });
         // Some faults harm messages on purpose. The program's `delivery` says which harm is its own fault.
-        document["finally"]["violations"] = scenario::Checker::allow_all_harm();
+        scenario::allow_possible_harm(&mut document);
         if !self.options.is_live {
             let long_ones = episodes.iter().filter(|episode| episode.is_long()).count();
             let shares =

@@ -72,7 +72,12 @@ impl Explorer {
         apache::check(&scenario, &input.file).map_err(|error| error.message)?;
 
         generated.document = input.file.document(None, &overrides).map_err(|error| error.to_string())?;
-        generated.scenario = scenario;
+
+        // A setting such as `acks` changes which harm is possible.
+        scenario::allow_possible_harm(&mut generated.document);
+        let edited = self.parse(seed, search::shrink::write::text(&generated.document))?;
+        let finally = edited.variant(None).map_err(|error| error.to_string())?.finally;
+        generated.scenario = scenario::Scenario { finally, ..scenario };
         Ok(())
     }
 

@@ -95,8 +95,14 @@ pub fn measure<'a>(
             .into_iter()
             .map(|(subject, name, topic)| (subject, run.on_reader(&name, topic, gaps.0[&name]))),
     );
+
+    // No topic tells of the messages of the transactional client, or of any after a fault that stops every cluster.
+    let tells_topics = fault.allowed_outage(audit.max_outage).is_some();
+    let is_told = tells_topics && impacts.values().any(|impact| impact.failure.is_some());
+    let has_unchecked = verdict == Verdict::Undecided && !is_told;
     let cluster = Impact {
-        failure: (violation.is_some() || ended_early(&outcome)).then(|| failure_reason(run.report)),
+        failure: (violation.is_some() || has_unchecked || ended_early(&outcome))
+            .then(|| failure_reason(run.report)),
         unavailable: run.gave_up_on(&Expected::Quorum).map(|_| NO_QUORUM.to_owned()),
         ..Impact::default()
     };

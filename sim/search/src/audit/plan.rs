@@ -285,16 +285,19 @@ impl Audit {
         steps.push(json!({ "wait": "10s" }));
         let expectations: Vec<Value> =
             written().map(|topic| intact(topic, fault.allowed_outage(self.max_outage))).collect();
-        json!({
+        let mut document = json!({
             "title": format!("What happens when {}", fault.description()),
             "cluster": cluster,
             "topics": topics,
             "clients": clients,
             "steps": steps,
-            // The expectations name the topic that has come to harm.
-            "finally": { "expect": expectations, "violations": scenario::Checker::allow_all_harm() },
+            "finally": { "expect": expectations },
             "limit": format!("{RUN_LIMIT_HOURS}h"),
-        })
+        });
+
+        // The expectations name the topic that has come to harm.
+        scenario::allow_possible_harm(&mut document);
+        document
     }
 
     /// Returns the steps that check what no client of the audit shows: the quorum, and all partitions of internal

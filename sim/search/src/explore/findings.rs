@@ -2,8 +2,10 @@
 
 use std::sync::{Arc, Mutex};
 
-use reports::{OutageReport, RunReport, Verdict};
-use sim::runner::{self, RunError, RunFailure, RunOptions};
+use checkers::ExemptionKind;
+use reports::ledger::Unchecked;
+use reports::{OutageReport, Problem, ProblemKind, RunReport, Verdict};
+use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions};
 use wire::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -37,6 +39,8 @@ pub const LONG_OUTAGE_SECONDS: f64 = 5.0;
 
 /// The kind of exemption for a run in which a client made no progress at all.
 const SILENT_CLIENT: &str = "a client got nothing through";
+/// The kind of exemption for messages that could not be checked after an allowed loss or stall, or on Apache Kafka.
+const UNCHECKED_MESSAGES: &str = "messages could not be checked";
 
 /// A generated scenario that cannot be run.
 #[derive(Debug, thiserror::Error)]
@@ -70,8 +74,8 @@ pub fn run_generated(
             exempt_findings
                 .extend(outcome.findings.iter().filter_map(|found| Some(found.exemption_kind?.label())));
             waived_expectations = liveness.waived.clone();
-            let only_lacks_progress = outcome.only_lacks_progress && !has_exception_of_kafka(&outcome.report);
-            waived_expectations.extend(only_lacks_progress.then_some(SILENT_CLIENT));
+            let excuses = excuses(&outcome, !liveness.waived.is_empty());
+            waived_expectations.extend(excuses.iter().flatten().copied());
             partitions_per_broker = liveness.partitions_per_broker;
             let long = outcome.report.outages.iter().filter(|outage| outage.seconds() > LONG_OUTAGE_SECONDS);
             long_outages = long.clone().count() as u64;
@@ -80,8 +84,7 @@ pub fn run_generated(
             unexplained_outages
                 .extend(long.filter(|outage| has_causes && !outage.is_explained()).map(describe_unexplained));
             let tried = CandidateRun::from(outcome);
-            // Random settings do not guarantee that every client can make progress.
-            let cause = if only_lacks_progress { None } else { cause(&tried) };
+            let cause = if excuses.is_some() { None } else { cause(&tried) };
             (RunSummary::from_report(0, &tried.report), cause)
         }
         Err(RunError::Crash(crash)) => {
@@ -106,6 +109,30 @@ pub fn run_generated(
         long_outages,
         unexplained_outages,
     })
+}
+
+/// Returns the kind of exemption for each problem of a run, if it has problems and all of them have one. `has_stalled` is
+/// true if Kafka allows that some part of the cluster has not recovered.
+fn excuses(outcome: &Outcome, has_stalled: bool) -> Option<Vec<&'static str>> {
+    let report = &outcome.report;
+    let mut exemptions = outcome.findings.iter().filter_map(|found| found.exemption_kind);
+    let has_loss = exemptions.any(|kind| kind.is_data_loss() && kind != ExemptionKind::Unreadable);
+    let has_reason = |why: &Unchecked| match why {
+        Unchecked::RealNodes => true,
+        Unchecked::NoLeader | Unchecked::Unreadable => has_stalled || has_loss,
+        Unchecked::NoOffset | Unchecked::InFlight | Unchecked::NotRead => false,
+    };
+
+    let excuse = |problem: &Problem| match problem.kind {
+        // Random settings do not guarantee that every client can make progress.
+        ProblemKind::IdleClients => (!has_exception_of_kafka(report)).then_some(SILENT_CLIENT),
+        ProblemKind::UncheckedMessages => {
+            report.ledger.total().unchecked.keys().all(has_reason).then_some(UNCHECKED_MESSAGES)
+        }
+        _ => None,
+    };
+    let excuses: Option<Vec<&str>> = report.unsettled.problems.iter().map(excuse).collect();
+    excuses.filter(|excuses| !excuses.is_empty())
 }
 
 /// Returns whether a client's last error stands for an unexpected exception in Apache Kafka, which no setting excuses.

@@ -30,15 +30,18 @@ pub fn generate(seed: u64) -> Option<Value> {
     };
     let clusters = [0, 1].map(|index| generator.cluster(index));
     let latency = generator.rng.log_uniform(1, 80);
-    Some(json!({
+    let mut document = json!({
         "title": "Drawn by explore",
         "clusters": { "dc1": clusters[0], "dc2": clusters[1] },
         "links": [{ "between": CLUSTERS, "latency": format!("{latency}ms..{}ms", 2 * latency) }],
         "clients": generator.clients(),
         "steps": generator.steps(),
-        "finally": { "restore": true, "within": "10m", "violations": scenario::Checker::allow_all_harm() },
+        "finally": { "restore": true, "within": "10m" },
         "limit": "2h",
-    }))
+    });
+
+    scenario::allow_possible_harm(&mut document);
+    Some(document)
 }
 
 struct MirrorGenerator {

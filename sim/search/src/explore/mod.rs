@@ -95,12 +95,12 @@ fn draw_document(seed: u64, generator: &mut ScenarioGenerator) -> Option<(Value,
     file.insert("clients".to_owned(), generator.draw_clients()?);
     generator.switch_stream(seed, "steps");
     file.insert("steps".to_owned(), generator.steps()?);
-    file.insert(
-        "finally".to_owned(),
-        json!({ "restore": true, "violations": scenario::Checker::allow_all_harm() }),
-    );
+    file.insert("finally".to_owned(), json!({ "restore": true }));
     file.insert("limit".to_owned(), json!("24h"));
-    let (mut document, mut scenario) = prune_invalid::prune(Value::Object(file))?;
+
+    let mut document = Value::Object(file);
+    scenario::allow_possible_harm(&mut document);
+    let (mut document, mut scenario) = prune_invalid::prune(document)?;
     if feasibility::correct(&mut document, &scenario) {
         (document, scenario) = prune_invalid::prune(document)?;
     }
