@@ -115,7 +115,12 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
     let handle = Arc::new(Handle::default());
     let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) };
     let fix = || compare::fix(file, original.variant.as_deref(), &overrides, &first_run);
-    let fixed = wait::for_run(&handle, args.reports.json, fix).map_err(|error| error.to_string())?;
+    let fixed = wait::for_run(&handle, args.reports.json, fix);
+    if pool::interrupted() {
+        return interrupted(args);
+    }
+
+    let fixed = fixed.map_err(|error| error.to_string())?;
     let on_core = fixed.variant(None).map_err(|error| error.to_string())?;
     if args.java_client {
         compare::check_java_client(&on_core)
@@ -134,7 +139,7 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
         });
         let (nodes, java) = match loaded {
             Ok(loaded) => loaded,
-            Err((INTERRUPTED, _)) => return Ok(INTERRUPTED),
+            Err((INTERRUPTED, _)) => return interrupted(args),
             Err((_, error)) => return Err(error),
         };
         check(&Scenario { observed_nodes: Some(nodes.clone()), ..original.clone() }, file)?;
@@ -156,13 +161,22 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
     let result = wait::for_run(&handle, args.reports.json, || {
         threads.install(|| compare::compare(&on_core, &releases, &options))
     });
-    let Some(comparison) = result.map_err(|error| format!("error: {error}"))? else { return Ok(INTERRUPTED) };
+    let Some(comparison) = result.map_err(|error| format!("error: {error}"))? else {
+        return interrupted(args);
+    };
     match args.reports.json {
         true => out::json(&json::to_line(&comparison)),
         false => out::plain(&render(&comparison, args.reports.verbosity.level())),
     }
     let suite = suite(&comparison, file, &args.command(&original, seed), elapsed());
     args.reports.ci.write(&[suite], args.reports.json)
+}
+
+/// Writes the reports of a comparison that ^C has ended, so that none of an earlier one stays. Returns the exit code.
+fn interrupted(args: &CompareArgs) -> Result<u8, String> {
+    let check =
+        Check::unfinished("all runs were made", Verdict::Interrupted, "nothing was compared: interrupted");
+    args.reports.ci.write(&[Suite::of_file(&args.scenario.display().to_string(), check)], args.reports.json)
 }
 
 /// Checks that the nodes of one side support the scenario.

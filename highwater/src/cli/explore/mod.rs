@@ -136,7 +136,7 @@ fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo
         StopReason::Stopped if out::closed() => StopReason::OutputClosed,
         ended => ended,
     };
-    Ok((totals, SweepInfo { planned, ended, search: true, wall_seconds: elapsed() }))
+    Ok((totals, SweepInfo { planned, ended, search: false, wall_seconds: elapsed() }))
 }
 
 /// Shrinks and prints each finding, and then prints and writes the reports. Returns the exit code.

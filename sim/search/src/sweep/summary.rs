@@ -11,8 +11,10 @@ use reports::coverage::Sketch;
 use reports::scope::{Counts, FaultStep};
 use reports::withheld::WithheldFaults;
 use reports::{RunReport, Verdict};
+use scenario::Scenario;
 use serde::Serialize;
 use serde_json::{Map, Value};
+use sim::runner::{self, PlannedStep};
 
 use super::failures::FailureKind;
 use super::invariants::InvariantSummary;
@@ -315,6 +317,13 @@ impl RunSummary {
         let withheld: Option<WithheldFaults> =
             serde_json::from_value(value["withheld"].clone()).map_err(|_| lacks("withheld"))?;
 
+        let counts: Option<Counts> =
+            serde_json::from_value(value["counts"].clone()).map_err(|_| lacks("counts"))?;
+        let faults = optional_strings("faults")?;
+        let fault_steps = fault_steps
+            .or_else(|| Some(fault_steps_by_verb(&plan.cases[case].scenario, counts?, &faults)))
+            .unwrap_or_default();
+
         Ok(RunSummary {
             case,
             seed,
@@ -326,7 +335,7 @@ impl RunSummary {
             digest: string("digest")?,
             virtual_seconds: value["virtual_seconds"].as_f64().ok_or_else(|| lacks("virtual_seconds"))?,
             frames: number("frames")?,
-            counts: serde_json::from_value(value["counts"].clone()).map_err(|_| lacks("counts"))?,
+            counts,
             violations: list("violations")?
                 .iter()
                 .map(FindingSummary::parse)
@@ -342,14 +351,23 @@ impl RunSummary {
             states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,
             source_line: number("line")? as usize,
             warnings: optional_strings("warnings")?,
-            faults: optional_strings("faults")?,
-            fault_steps: fault_steps.unwrap_or_default(),
+            faults,
+            fault_steps,
             withheld: withheld.unwrap_or_default(),
             failure: serde_json::from_value(value["failure"].clone()).map_err(|_| lacks("failure"))?,
             same_failure: value["same_failure"].as_bool(),
             later_kafka_versions: optional_strings("later_kafka_versions")?,
         })
     }
+}
+
+/// Returns the faults of a line that names only the verbs that took effect, and not their steps.
+fn fault_steps_by_verb(scenario: &Scenario, counts: Counts, verbs: &BTreeSet<String>) -> Vec<FaultStep> {
+    runner::fault_steps(scenario, &PlannedStep::expand(&scenario.steps), |planned| {
+        let verb = &planned.step.verb;
+        let has_effect = counts.applied_faults == counts.faults || verbs.contains(verb.kind().word());
+        runner::injects_fault(scenario, verb).then_some(has_effect)
+    })
 }
 
 impl FindingSummary {

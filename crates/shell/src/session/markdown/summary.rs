@@ -33,12 +33,10 @@ pub(super) enum Problem {
 impl Problem {
     fn verdict(self) -> Verdict {
         match self {
-            Problem::NamesBroker
-            | Problem::NotSent
-            | Problem::StartedAgain
-            | Problem::NoInput
-            | Problem::Unfinished => Verdict::Pass,
-            Problem::NotFollowed => Verdict::Undecided,
+            Problem::NamesBroker | Problem::NotSent | Problem::StartedAgain | Problem::NoInput => {
+                Verdict::Pass
+            }
+            Problem::NotFollowed | Problem::Unfinished => Verdict::Undecided,
             Problem::PrintedError
             | Problem::Failed
             | Problem::Skipped
@@ -48,7 +46,7 @@ impl Problem {
     }
 
     fn is_failed_command(self) -> bool {
-        matches!(self, Problem::Failed | Problem::PrintedError)
+        matches!(self, Problem::Failed | Problem::PrintedError | Problem::Unfinished)
     }
 }
 

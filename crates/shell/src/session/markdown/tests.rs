@@ -125,6 +125,15 @@ fn a_later_block_is_no_message_and_a_waiting_consumer_is_listed() {
 }
 
 #[test]
+fn a_waiting_consumer_leaves_a_sheet_undecided_unless_it_may_fail() {
+    let text = "```sh\nkafka-topics @ --create\nkafka-console-consumer @ --max-messages 1\n```";
+    assert_eq!(check(text, &[], "1 did not reach --max-messages: line 3").verdict().exit_code(), 7);
+
+    let intended = text.replace("messages 1", "messages 1 # may fail");
+    assert_eq!(check(&intended, &[], "").verdict().exit_code(), 0);
+}
+
+#[test]
 fn a_terminal_that_is_shown_again_is_listed() {
     let block = "```\n~/lab\n$ kafka-console-producer @\na\n```\n";
     check(&block.repeat(2), &["output: line 2", "output: line 7"], "1 started while still running: line 8");
