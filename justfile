@@ -20,9 +20,9 @@ slow-tests *NAMES:
 sweep NAME="kill-broker-1" SEEDS="1..1000":
     cargo run --release -- sweep scenarios/labs/{{NAME}}.json --seeds {{SEEDS}}
 
-# Generate and run a scenario from each seed, for ten minutes
-explore SEEDS="1..1000000":
-    cargo run --release -- explore --seeds {{SEEDS}} --budget 10m
+# Generate and run a scenario from each seed
+explore SEEDS="1..1000":
+    cargo run --release -- explore --seeds {{SEEDS}}
 
 # Measure speed, as ratios to baselines of the same run
 bench:
