@@ -293,7 +293,9 @@ fn run(text: &str, seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
         blame_lost_brokers(side);
     }
     let mut problems = disagreements(&events, &mut agreed);
-    if report.verdict != Verdict::Pass {
+    // A power loss can leave a transaction open for ever, and nobody can read the committed records behind it.
+    let has_hanging_transaction = report.violations.iter().any(|it| it.name == "HangingTransaction");
+    if report.verdict != Verdict::Pass && !(report.verdict == Verdict::Undecided && has_hanging_transaction) {
         let broken =
             report.violations.iter().find(|violation| violation.guaranteed).map(|it| &it.explanation);
         problems.push(format!("{} {:?} {broken:?}", report.verdict.name(), report.reason));

@@ -25,13 +25,14 @@ pub mod ledger;
 
 mod exactly_once;
 pub mod positions;
-pub mod program;
 pub mod replicas;
 
 pub mod groups;
 pub mod quorum;
 
 pub mod suite;
+
+pub mod program;
 
 pub use diagnosis::ProgramDiagnosis;
 pub use exemption_kind::ExemptionKind;

@@ -3,6 +3,7 @@
 //! Explanations and exemptions use the structured fields. The description is only for display and is never
 //! parsed.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use wire::TopicPartition;
@@ -12,7 +13,7 @@ use crate::Checker;
 use crate::diagnosis::ProgramDiagnosis;
 use crate::exemption_kind::ExemptionKind;
 use crate::handling::Handling;
-use crate::history::Message;
+use crate::history::{Message, Witness};
 use crate::mistake::Mistake;
 use crate::transactions::Outcome;
 
@@ -87,6 +88,10 @@ pub enum Detail {
     Message(Message),
     /// Two messages that clients saw at one offset.
     TwoMessages(Message, Message),
+    /// The responses that had a record without a name, which is gone or aborted. With two, either record may be gone.
+    Witnessed(Vec<Arc<Witness>>),
+    /// A commit that a coordinator has forgotten, at some time within `span`.
+    LostCommit { group: Arc<str>, span: Range<SimTime> },
     /// The offset of the last record that a consumer has read.
     LastRead(i64),
     /// A batch that does not continue its producer's previous one.

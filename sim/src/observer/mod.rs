@@ -300,7 +300,7 @@ impl Observer {
         export.select(self.cluster_of_programs());
         let programs = self.in_cluster(self.cluster_of_programs(), |observer| {
             let verdicts = observer.verdicts.as_ref()?;
-            Some(verdicts.programs.operations(&observer.evidence(&verdicts.scenario)))
+            Some(verdicts.programs.operations(&observer.checkers))
         });
         Some(export.into_edn(self.origin.0, programs.as_ref()))
     }

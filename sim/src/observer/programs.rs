@@ -6,12 +6,11 @@ use std::sync::Arc;
 use checkers::handling::DependencyFault;
 use checkers::ledger::ProgramWrites;
 use checkers::program::{ProgramFinding, ProgramVerdict, Programs};
-use checkers::suite::{Checkers, FinalEvidence};
+use checkers::suite::Checkers;
 use client::ClientEvent;
 use history::outage::Outages;
 use reports::ProgramReport;
 use scenario::Scenario;
-use wire::TopicPartition;
 use wire::sorted::SortedMap;
 use world::intercept::{Action, Api, Hit, Receiver};
 use world::{SimEvent, SimEventKind, SimTime, World};
@@ -142,7 +141,10 @@ fn watch(
         (kind, Role::Client(role)) => {
             let Some(index) = verdicts.indexes.get(process) else { return };
             let mut effects = verdicts.programs.on_event(*index, process, at, kind);
-            checkers.on_program_writes(event.proc, &mut effects);
+            effects
+                .events
+                .drain(..)
+                .for_each(|translated| translated.report(checkers, event.proc, process, at));
 
             // The counts and outages of a stand-in come from its output.
             if verdicts.scenario.programs().nth(*index).is_some_and(|(client, _)| client.kind.is_stand_in()) {
@@ -161,7 +163,9 @@ fn watch(
                     stats.read(at.0, effects.received);
                 }
             });
-            effects.reads.into_iter().for_each(|read| checkers.on_program_read(read));
+            for read in effects.reads {
+                checkers.read_by_other(&read.group, &read.partition, read.offsets);
+            }
 
             translator.on_event(outages, &verdicts.scenario, event, &effects.traffic);
         }
@@ -170,12 +174,6 @@ fn watch(
 }
 
 impl Observer {
-    pub(super) fn evidence<'a>(&'a self, scenario: &'a Scenario) -> FinalEvidence<'a> {
-        let partitions =
-            self.cluster.partitions.keys().map(|(topic, index)| TopicPartition::new(topic.as_str(), *index));
-        FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() }
-    }
-
     /// Returns the times at which a program, or one of its instances, was started.
     pub fn program_starts(&self, name: &str) -> impl Iterator<Item = SimTime> {
         self.verdicts.iter().flat_map(move |verdicts| verdicts.programs.starts(name))
@@ -187,14 +185,13 @@ impl Observer {
     }
 
     /// Returns what the final read shows about the records of programs.
-    pub(crate) fn program_writes(&self, scenario: &Scenario) -> Option<ProgramWrites> {
-        Some(self.verdicts.as_ref()?.programs.writes(&self.evidence(scenario)))
+    pub(crate) fn program_writes(&mut self) -> Option<ProgramWrites> {
+        Some(self.verdicts.as_ref()?.programs.writes(&mut self.checkers))
     }
 
     /// Judges the programs, once the ledger is closed.
     pub(crate) fn judge_programs(&self, scenario: &Scenario) -> Option<ProgramVerdict> {
-        let mut verdict =
-            self.checkers.judge_programs(&self.verdicts.as_ref()?.programs, &self.evidence(scenario));
+        let mut verdict = self.verdicts.as_ref()?.programs.judge(&self.checkers);
         for (client, _) in scenario.programs().filter(|(_, program)| program.fails_on_crash) {
             for (crash, headline) in self.crashes(&client.name) {
                 verdict.findings.push(ProgramFinding::crash(
@@ -219,12 +216,13 @@ impl Observer {
         let Some((verdicts, verdict)) = self.verdicts.as_mut().zip(verdict) else { return Vec::new() };
         verdicts.reports = verdict.reports;
         for process in self.roles.iter().flatten() {
-            if let (Role::Client(role), Some(count)) = (process.role, verdict.duplicated.get(&process.name)) {
-                self.clients.update_stats(role, |stats| stats.duplicated += count);
+            if let (Role::Client(role), Some(copies)) = (process.role, verdict.duplicated.get(&process.name))
+            {
+                self.clients.update_stats(role, |stats| stats.duplicated += copies.len() as u64);
             }
         }
         let first_new = self.checkers.findings.len();
-        self.checkers.add_program_findings(at, verdict.findings);
+        self.checkers.findings.extend(verdict.findings.into_iter().map(|finding| finding.found_at(at)));
         self.add_finding_entries(at, first_new);
 
         let mut problems = verdict.problems;

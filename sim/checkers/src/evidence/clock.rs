@@ -26,6 +26,24 @@ pub struct Moment {
     created: Arc<[u64]>,
 }
 
+/// The time of an event. Unlike times, stamps also order simultaneous events.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Stamp {
+    order: u64,
+    pub time: SimTime,
+}
+
+impl Stamp {
+    /// Returns the stamp of the following event.
+    pub fn next(self, time: SimTime) -> Stamp {
+        Stamp { order: self.order + 1, time }
+    }
+
+    pub fn millis(self) -> u64 {
+        self.time.0 / 1_000_000
+    }
+}
+
 impl Clock {
     /// Records that a producer has created all messages with numbers below `end`.
     #[inline]

@@ -16,9 +16,10 @@ pub(crate) mod expiries;
 pub(crate) mod min_isr_changes;
 pub(crate) mod out_of_isr;
 pub(crate) mod readded;
-pub(crate) mod real_nodes;
+pub mod real_nodes;
 pub(crate) mod resends;
 pub mod settings;
+pub mod terms;
 pub(crate) mod topology;
 pub mod voters;
 

@@ -1,10 +1,16 @@
 //! The evidence for exemptions in a run on real nodes, whose logs the checkers cannot see.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use reports::ledger::Removal;
+use wire::TopicPartition;
 use wire::sorted::SortedMap;
 
 use super::Exemption;
 use super::clock::Moment;
 use super::settings::Settings;
+use super::terms::{Acknowledgement, Term};
 use crate::ExemptionKind;
 use crate::history::Message;
 
@@ -19,6 +25,41 @@ pub struct RealNodeEvidence {
     pub replicas: SortedMap<(String, i32), Vec<i32>>,
     /// The last power loss of each node.
     pub power_losses: SortedMap<i32, Moment>,
+    /// True if the clients are known only from a recording of their frames, which is compared with `logs`.
+    pub is_recording: bool,
+    pub logs: BTreeMap<TopicPartition, ReadLog>,
+}
+
+/// What the files of a replica and the events of Highwater's real nodes show about a partition.
+#[derive(Clone, Debug, Default)]
+pub struct ReadLog {
+    /// The offsets that were written while the frames were recorded.
+    pub observed: Range<i64>,
+    /// Compaction may have removed records below this offset.
+    pub cleaned: i64,
+    /// The log start offsets of all replicas in order, with what has moved them there.
+    pub starts: Vec<(i64, Removal)>,
+    /// The leader epoch of each run of batches in the files.
+    pub epochs: Vec<(Range<i64>, i32)>,
+    pub terms: Vec<Term>,
+    pub has_had_unclean_election: bool,
+}
+
+impl ReadLog {
+    /// Returns whether a later leader has lacked a record, and no second unclean election has brought it back.
+    pub(crate) fn has_dropped(&self, record: &Acknowledgement) -> bool {
+        let is_back = || {
+            let epoch = self.epochs.iter().find(|(offsets, _)| offsets.contains(&record.offset));
+            epoch.zip(record.term(&self.terms)).is_some_and(|((_, epoch), term)| *epoch <= term.epoch)
+        };
+        record.leader_without(&self.terms).is_some() && !is_back()
+    }
+
+    /// Returns what has moved the log start offset past an offset.
+    pub(crate) fn removal(&self, offset: i64) -> Option<Removal> {
+        let (_, removal) = self.starts.get(self.starts.partition_point(|(start, _)| *start <= offset))?;
+        Some(*removal)
+    }
 }
 
 impl RealNodeEvidence {

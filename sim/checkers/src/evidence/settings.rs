@@ -98,6 +98,10 @@ pub struct Settings {
     pub shared_transaction_epochs: bool,
     /// A command has asked to delete a topic or records. Real nodes give no other sign of it.
     pub deletion_requested: bool,
+    /// A hostile client writes and commits anything, anywhere.
+    pub has_hostile_client: bool,
+    /// The topics that the scenario creates. Real nodes do not show the settings of any other.
+    pub declared_topics: SortedSet<String>,
 }
 
 impl Settings {
@@ -112,8 +116,10 @@ impl Settings {
         }
         for topic in &scenario.topics {
             settings.dynamic.insert(ConfigResource::Topic(topic.name.as_str().into()), topic.config.clone());
+            settings.declared_topics.insert(topic.name.clone());
         }
         for client in &scenario.clients {
+            settings.has_hostile_client |= matches!(client.kind, ClientKind::Hostile { .. });
             match &client.kind {
                 ClientKind::Producer { topic, .. } => {
                     let processes = client.processes().into_iter();

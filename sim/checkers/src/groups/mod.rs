@@ -14,6 +14,8 @@
 //! Only the current ownership and the last offset of each partition are kept, so memory and work do not grow
 //! with time.
 
+mod returned;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -25,6 +27,7 @@ use world::{ProcId, SimTime};
 
 use crate::exactly_once::ExactlyOnce;
 use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
+pub use returned::{Call, ReturnedOffsets};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
@@ -121,6 +124,8 @@ pub struct Groups {
     /// The group that each process joined last.
     group_of: SortedMap<usize, Arc<str>>,
     exactly_once: ExactlyOnce,
+    /// The check of the groups that are not among `checked`.
+    pub returned: ReturnedOffsets,
     /// Offset resets that have not been taken yet.
     resets: Vec<OffsetReset>,
     violations: Vec<Violation>,
@@ -153,6 +158,11 @@ impl Groups {
         let may_be_it = |named: &Option<Arc<str>>| named.as_deref().is_none_or(|named| named == group);
         self.checked.as_ref().is_some_and(|checked| !checked.iter().any(|name| **name == *group))
             && !self.ever_reset.iter().any(may_be_it)
+    }
+
+    /// Records that requests which no client reports may have reset the offsets of any group.
+    pub fn on_unseen_reset(&mut self) {
+        self.ever_reset.insert(None);
     }
 
     /// Records the group.instance.id of a client's process, if it has one.

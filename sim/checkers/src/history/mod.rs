@@ -8,6 +8,7 @@
 //! discarded, so memory is proportional to the log and not to time. In a compacted log, a message does not
 //! count as lost if a later message with the same key is known.
 
+mod contents;
 mod drops;
 mod key_templates;
 
@@ -17,6 +18,7 @@ use std::ops::Range;
 use scenario::NamedMessage;
 use wire::sorted::SortedMap;
 
+pub use contents::{Conflict, Content, Witness};
 pub(crate) use key_templates::KeyTemplates;
 
 /// Identifies a message by its producer and its number.
@@ -189,6 +191,8 @@ struct Partition {
     topic_number: usize,
     partition: i32,
     slots: Slots,
+    /// The records that clients have seen without a name. Their offsets come from frames, and so may be sparse.
+    contents: BTreeMap<i64, contents::Seen>,
     /// Messages that another one displaced from their offset.
     displaced: BTreeSet<(i64, Message)>,
     /// The messages in `slots` and `displaced` that the newest leader does not have at those offsets, each with the
@@ -211,6 +215,7 @@ impl Partition {
             topic_number,
             partition,
             slots: Slots::default(),
+            contents: BTreeMap::new(),
             displaced: BTreeSet::new(),
             dropped: BTreeMap::new(),
             start: 0,
@@ -246,6 +251,8 @@ pub struct History {
     /// The messages that have a name of their own.
     pub(crate) named: BTreeMap<Message, NamedMessage>,
     anomalies: Vec<Anomaly>,
+    /// Those of records without names. Only the closed ledger shows which of two such records is lost.
+    pub(crate) conflicts: Vec<Conflict>,
 }
 
 /// Determines which records compaction may have removed from the logs.

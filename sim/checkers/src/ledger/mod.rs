@@ -9,6 +9,7 @@
 
 mod contents;
 mod entries;
+mod lost_records;
 mod offsets;
 mod readers;
 mod records;
@@ -29,6 +30,7 @@ use crate::history::{Message, PartitionIndex};
 pub(crate) use contents::Absence;
 pub use contents::ProgramWrites;
 pub(crate) use entries::{Entries, Entry};
+use lost_records::LostRecords;
 pub use offsets::Offsets;
 use readers::Readers;
 pub use readers::{LogChange, Reader, UnreadCounts};
@@ -252,8 +254,8 @@ fn remove_last<T>(items: &mut Vec<T>, matches: impl Fn(&T) -> bool) -> bool {
 pub struct Ledger {
     pub(crate) writers: SortedMap<ProcId, Writer>,
     books: Vec<Book>,
-    /// The batches of open transactions. They count as acknowledged when the commit is.
-    pub(crate) uncommitted: SortedMap<ProcId, Vec<(TopicPartition, Ack)>>,
+    /// The batches of open transactions, by process and client. They count as acknowledged when the commit is.
+    pub(crate) uncommitted: SortedMap<(ProcId, usize), Vec<(TopicPartition, Ack)>>,
     /// The groups of commands that consume.
     pub(crate) groups: SortedMap<ProcId, Arc<str>>,
     /// The groups that have lost a member before they had any position, with the high watermarks of that moment.
@@ -264,7 +266,7 @@ pub struct Ledger {
     pub(crate) withdrawn: Vec<(PartitionIndex, Loss)>,
     lost_messages: Vec<Message>,
     /// The lost records that have no name: those of commands, mirrors, programs and transactions.
-    pub(crate) lost_records: Vec<(PartitionIndex, Loss)>,
+    pub(crate) lost_records: LostRecords,
     /// The changes that the observer has yet to pass on to the mirrors; `None` in a scenario that cannot have any.
     pub changes_for_mirrors: Option<Vec<(PartitionIndex, LogChange)>>,
     /// True once the open messages have been compared with the logs.
@@ -310,7 +312,7 @@ impl Ledger {
         self.book_mut(at).close(loss.entry.writer, loss.entry.len(), State::Lost);
         self.lost_messages.extend(loss.messages.iter().map(|(_, message)| message));
         if loss.messages.is_empty() {
-            self.lost_records.push((at, loss.clone()));
+            self.lost_records.add(at, loss.clone());
         }
         if !self.awaits_advice(&loss) {
             self.unreported.push((at, loss));
@@ -330,9 +332,7 @@ impl Ledger {
         let messages: BTreeSet<&Message> = loss.messages.iter().map(|(_, message)| message).collect();
         self.lost_messages.retain(|message| !messages.contains(message));
         if loss.messages.is_empty() {
-            remove_last(&mut self.lost_records, |(partition, other)| {
-                *partition == at && other.entry == loss.entry
-            });
+            self.lost_records.remove(at, &loss.entry);
         }
 
         let is_same = |(partition, other): &(PartitionIndex, Loss)| {

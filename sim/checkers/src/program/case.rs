@@ -1,15 +1,20 @@
 //! All evidence about one program at the end of a run, and the phrases that explanations are made of.
 
-use wire::sans_io::Nanos;
+use std::sync::Arc;
 
-use super::ClusterEvidence;
+use wire::TopicPartition;
+use wire::sans_io::Nanos;
+use world::SimTime;
+
 use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Shared, Stamp};
 use super::log::{FinalLog, Placement, SendId, sends};
 use super::names::MessageNames;
 use crate::diagnosis::ProgramDiagnosis;
 use crate::evidence::Exemption;
+use crate::evidence::terms::Acknowledgement;
 use crate::handling::Handling;
 use crate::mistake::Mistake;
+use crate::suite::{Checkers, Finding};
 use crate::{Checker, Detail, Observation, Subject, Violation};
 
 /// The end of a process explains a missing result only if it comes this soon after the last step of the work on it.
@@ -27,7 +32,7 @@ pub struct Case<'a> {
     pub shared: &'a Shared,
     pub log: &'a FinalLog,
     pub placement: &'a Placement,
-    pub cluster: &'a dyn ClusterEvidence,
+    pub cluster: &'a Checkers,
 }
 
 /// The cause of a finding about one message.
@@ -38,11 +43,27 @@ pub struct Explanation {
     pub facts: String,
     pub diagnoses: Vec<ProgramDiagnosis>,
     pub exemption: Option<Exemption>,
+    pub clue: Clue,
+}
+
+/// What a report needs to look up the events behind a finding, where no second run can record them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Clue {
+    /// This record is no longer in the log.
+    Gone(Acknowledgement),
+    /// A process sent a batch at both times.
+    Retried {
+        process: Arc<str>,
+        broker: i32,
+        first: SimTime,
+        again: SimTime,
+    },
+    None,
 }
 
 impl Mistake {
     pub(super) fn because(self, facts: String) -> Explanation {
-        Explanation { mistake: self, facts, diagnoses: Vec::new(), exemption: None }
+        Explanation { mistake: self, facts, diagnoses: Vec::new(), exemption: None, clue: Clue::None }
     }
 }
 
@@ -69,7 +90,7 @@ impl Explanation {
                 handling: None,
             })
             .on(subject);
-        ProgramFinding { violation, exemption: self.exemption, count: 1 }
+        ProgramFinding { violation, exemption: self.exemption, count: 1, clue: self.clue }
     }
 }
 
@@ -79,6 +100,7 @@ pub struct ProgramFinding {
     pub violation: Violation,
     pub exemption: Option<Exemption>,
     pub count: u64,
+    pub clue: Clue,
 }
 
 impl ProgramFinding {
@@ -95,6 +117,19 @@ impl ProgramFinding {
         let text = report.warnings.remove(position).text;
         let subject = Subject::Program(program.to_owned());
         Some(Mistake::Unknown.because(String::new()).finding(Checker::SharedId, subject, &text))
+    }
+
+    /// Returns it as a finding of a run that ends at this time.
+    pub fn found_at(self, at: SimTime) -> Finding {
+        let (exemption_kind, evidence) = self.exemption.map(|it| (it.kind, it.evidence)).unzip();
+        Finding {
+            violation: self.violation,
+            exemption_kind,
+            evidence,
+            at,
+            count: self.count,
+            named: Vec::new(),
+        }
     }
 
     pub fn mistake(&self) -> Mistake {
@@ -192,6 +227,10 @@ impl<'a> Case<'a> {
             format!(" The last line on its standard error was \"{line}\".")
         })
     }
+}
+
+pub fn subject(partition: &TopicPartition) -> Subject {
+    Subject::Partition(partition.topic.to_string(), partition.partition)
 }
 
 fn library_phrase<'a>(libraries: impl Iterator<Item = &'a String>) -> String {

@@ -7,13 +7,13 @@ use std::num::NonZeroU64;
 
 use client::WholeRecord;
 use wire::{ErrorCode, TopicPartition};
-use world::SimTime;
 
-use super::ClusterEvidence;
 use super::journal::{Answer, Attempt, Journal, SentRecord, fingerprint, key_hash, quotation};
 use super::last_values::LastValues;
 use super::names::MessageNames;
-use crate::history::Message;
+use crate::evidence::terms::Acknowledgement;
+use crate::history::{Content, Message};
+use crate::suite::Checkers;
 
 const RESTAMPED: i64 = i64::MIN;
 
@@ -74,6 +74,10 @@ impl LogRecord {
     /// Returns the producer's timestamp, unless the broker has replaced it.
     pub fn create_time(&self) -> Option<i64> {
         (self.create_time != RESTAMPED).then_some(self.create_time)
+    }
+
+    pub fn content(&self) -> (i64, Content) {
+        (self.offset, Content { fingerprint: self.fingerprint, create_time: self.create_time() })
     }
 
     /// Returns the messages that the record names as a result.
@@ -172,6 +176,13 @@ impl FinalLog {
         })
     }
 
+    /// Passes all records to the checkers.
+    pub fn report(&self, checkers: &mut Checkers) {
+        for (partition, records) in &self.partitions {
+            checkers.on_final_contents(partition, records.iter().map(LogRecord::content));
+        }
+    }
+
     pub fn get(&self, partition: &TopicPartition, offset: i64) -> Option<&LogRecord> {
         let records = self.partitions.get(partition)?;
         Some(&records[position(records, offset).ok()?])
@@ -247,16 +258,6 @@ pub fn sends_of(
     attempt.records.iter().enumerate().map(move |(record, sent)| (id(record), attempt, sent))
 }
 
-/// A broker's statement that a record is at an offset: the response to a Produce or to a Fetch request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acknowledgement {
-    pub partition: TopicPartition,
-    pub offset: i64,
-    pub broker: i32,
-    /// The time of the response.
-    pub at: SimTime,
-}
-
 pub fn acknowledgement(id: SendId, attempt: &Attempt) -> Option<Acknowledgement> {
     let Answer::Acked { at, .. } = attempt.answer else { return None };
     let (partition, offset) = (attempt.partition.clone(), acked_offset(id, attempt)?);
@@ -284,7 +285,7 @@ struct Candidate {
 /// The sends to one partition, and its records.
 struct PartitionSends<'a> {
     journals: &'a [Journal],
-    cluster: &'a dyn ClusterEvidence,
+    cluster: &'a Checkers,
     partition: &'a TopicPartition,
     /// The indexes of the journal and of the attempt.
     attempts: Vec<(usize, usize)>,
@@ -328,7 +329,7 @@ impl PartitionSends<'_> {
 }
 
 impl Placement {
-    pub fn new(journals: &[Journal], log: &FinalLog, cluster: &dyn ClusterEvidence) -> Placement {
+    pub fn new(journals: &[Journal], log: &FinalLog, cluster: &Checkers) -> Placement {
         let mut placement = Placement::default();
         let mut partitions: BTreeMap<&TopicPartition, Vec<(usize, usize)>> = BTreeMap::new();
         for (index, journal) in journals.iter().enumerate() {

@@ -8,47 +8,42 @@ use std::sync::Arc;
 use wire::TopicPartition;
 use world::SimTime;
 
-use super::AckedRecord;
-use super::case::{Case, Explanation};
+use super::case::{Case, Clue, Explanation, ProgramFinding, subject};
 use super::frames::whole_records;
 use super::ids::excerpt;
 use super::journal::Attempt;
 use super::log::{Fate, SendId, acked_offset, acknowledgement};
-use super::reads::subject;
 use crate::evidence::Exemption;
-use crate::ledger::{Absence, Entry, ProgramWrites};
+use crate::history::Witness;
+use crate::ledger::{Absence, ProgramWrites};
 use crate::mistake::Mistake;
+use crate::suite::Checkers;
 use crate::transactions::ended_by_late_request;
-use crate::{Checker, ExemptionKind, Violation};
+use crate::{Checker, ExemptionKind};
 
 /// The process and the partition of a record, and its offset with the time of its acknowledgement.
 type Place = (Arc<str>, TopicPartition, Option<(i64, SimTime)>);
 
-/// The sends of the records that the logs lack. Of those without an offset, it has the first.
-pub(crate) struct LostRecords<'a>(BTreeMap<Place, (&'a Case<'a>, SendId)>);
-
-impl<'a> LostRecords<'a> {
-    pub fn of(cases: &'a [Case<'a>]) -> LostRecords<'a> {
-        let mut sends = BTreeMap::new();
-        for case in cases {
-            case.absent_records().for_each(|id| _ = sends.entry(case.place(id)).or_insert((case, id)));
-        }
-        LostRecords(sends)
+/// Returns the losses of the closed ledger, each with the mistake and the advice for its first record.
+pub(super) fn findings(cases: &[Case<'_>], checkers: &Checkers) -> impl Iterator<Item = ProgramFinding> {
+    // Of the records without an offset, this has the first.
+    let mut sends = BTreeMap::<Place, (&Case<'_>, SendId)>::new();
+    for case in cases {
+        case.absent_records().for_each(|id| _ = sends.entry(case.place(id)).or_insert((case, id)));
     }
 
-    /// Describes the first record of an entry that the ledger has closed as lost, with the mistake and the advice.
-    pub fn describe(
-        &self,
-        process: &Arc<str>,
-        partition: TopicPartition,
-        entry: &Entry,
-    ) -> Option<Violation> {
-        let (subject, acknowledged) =
-            (subject(&partition), entry.retry_at.map(|at| (entry.offsets.start, at)));
-        let (case, id) = *self.0.get(&(process.clone(), partition, acknowledged))?;
+    checkers.awaiting_advice().map(move |(violation, exemption, process, entry)| {
+        let partition = violation.partition().expect("a loss is about a partition");
+        let acknowledged = entry.retry_at.map(|at| (entry.offsets.start, at));
+        let count = entry.len();
+        let Some(&(case, id)) = sends.get(&(process.clone(), partition.clone(), acknowledged)) else {
+            return ProgramFinding { violation, exemption, count, clue: Clue::None };
+        };
+
         let (headline, explanation) = case.explain_absent(id);
-        Some(explanation.finding(Checker::LostWrite, subject, &headline).violation)
-    }
+        let finding = explanation.finding(Checker::LostWrite, subject(&partition), &headline);
+        ProgramFinding { exemption, count, ..finding }
+    })
 }
 
 impl<'a> Case<'a> {
@@ -64,8 +59,9 @@ impl<'a> Case<'a> {
     pub fn gone(&self, sends: &[SendId]) -> Option<SendId> {
         let is_confirmed = |id: &&SendId| {
             let attempt = self.attempt(**id);
+            let has_had_time = attempt.acks == 0 && attempt.act.at.time < self.shared.in_flight_from;
             self.journal.output.is_confirmed(attempt)
-                && (attempt.acks == 0 || acked_offset(**id, attempt).is_some())
+                && (has_had_time || acked_offset(**id, attempt).is_some())
         };
         let all_absent = sends.iter().all(|id| self.placement.fate(*id) == Fate::Absent);
         sends.iter().rfind(is_confirmed).copied().filter(|_| all_absent)
@@ -137,21 +133,22 @@ impl<'a> Case<'a> {
         };
         let (acks_text, offset) = (if *acks == 1 { "acks=1" } else { "acks=all" }, ack.offset);
         let facts = format!(
-            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.{}",
-            self.cluster.format_time(ack.at),
-            self.cluster.cause_of_loss(&ack)
+            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.",
+            self.cluster.format_time(ack.at)
         );
-        let record = AckedRecord { offset, writer: who, acks: *acks, acknowledged: ack.at };
-        let exemption = self
-            .cluster
-            .lost_write(partition, record, act.at.time)
+        let client = self.journal.runs[act.run].process.clone();
+        let witness = Witness { client, broker: *broker, at: ack.at, acks: Some(*acks) };
+        let exemption = (self.cluster.loss_of_write(partition, offset, &witness, act.at.time))
             .or_else(|| self.ended_by_late_request(attempt));
 
         // `acks=1` is the program's choice, and no excuse for its delivery.
-        if exemption.as_ref().is_some_and(|exemption| exemption.kind == ExemptionKind::AcksOne) {
-            return Mistake::WeakAcks.because(facts);
-        }
-        Mistake::Cluster.because(format!("{facts} The cluster has lost it, not {who}.")).allowed_by(exemption)
+        let explanation = match &exemption {
+            Some(Exemption { kind: ExemptionKind::AcksOne, .. }) => Mistake::WeakAcks.because(facts),
+            _ => Mistake::Cluster
+                .because(format!("{facts} The cluster has lost it, not {who}."))
+                .allowed_by(exemption),
+        };
+        Explanation { clue: Clue::Gone(ack), ..explanation }
     }
 
     /// Returns the exemption for a record whose transaction an earlier transaction's EndTxn may have ended.

@@ -4,8 +4,8 @@
 //!    committed, sent and printed. `names` and `mentions` find the inputs that a result belongs to.
 //! 2. After the faults, `catch_up` decides how long each program runs on, by its `progress` and the `needs` of its inputs.
 //! 3. The final reader reads the topics, and `log` ties its records to the requests that wrote them.
-//! 4. `losses` tells the ledger which records the logs lack. `resends` and `reads` find the other [`Sighting`]s, and
-//!    `commits` the commits that are gone. `suite` judges all these, as it does for simulated clients.
+//! 4. The [`Checkers`] judge a program's writes, reads and commits like those of any client, from the events of
+//!    `translation`. `losses` and `resends` show them which records the logs lack or have twice, and add the advice.
 //! 5. `delivery` checks the guarantee, and `warnings` names risky habits. `operations` lists the history for other tools.
 //!
 //! [`outside`] gives the same verdict on the outside clients of a real cluster, whose inputs `ids` identifies.
@@ -16,7 +16,6 @@
 
 mod case;
 mod catch_up;
-mod commits;
 mod concerns;
 mod contents;
 mod decoding;
@@ -36,16 +35,15 @@ mod operations;
 pub mod outside;
 mod progress;
 mod reactions;
-mod reads;
 mod resends;
 mod response_ids;
 mod routes;
 mod sequences;
 mod share_frames;
-mod sighting;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod translation;
 mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +52,6 @@ use std::sync::Arc;
 
 use client::WholeRecord;
 use reports::ProgramReport;
-use reports::ledger::Removal;
 use scenario::format::record_schemas::RecordSchemas;
 use scenario::program::Delivery;
 use scenario::secrets::Secrets;
@@ -63,94 +60,27 @@ use wire::sans_io::Nanos;
 use world::{SimEventKind, SimTime};
 
 use crate::evidence::Exemption;
+use crate::evidence::terms::Acknowledgement;
 use crate::handling::DependencyFault;
-use crate::history::FinalRead;
 use crate::ledger::ProgramWrites;
 pub use crate::mistake::Mistake;
-use case::Case;
-pub use case::ProgramFinding;
+use crate::suite::Checkers;
+use crate::{Cause, Detail, ExemptionKind, Violation};
+use case::{Case, Explanation};
+pub use case::{Clue, ProgramFinding};
 pub use catch_up::{DownBroker, Ending, Situation, Wait};
-pub use journal::{Effects, GroupRead, Refusal, TransactionEvent, Write, traffic};
+pub use journal::{Effects, GroupRead, traffic};
 use journal::{Journal, Shared};
-pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
-pub(crate) use losses::LostRecords;
 use names::MessageNames;
 pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
 use progress::Progress;
 pub use reactions::ReactionWatch;
 use resends::Misplaced;
 pub use routes::RECOVERED_INPUTS;
-pub use sighting::AckedRecord;
-pub(crate) use sighting::Sighting;
 
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
 pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
-
-/// The evidence that the other checkers have collected about the cluster.
-pub trait ClusterEvidence {
-    fn format_time(&self, time: SimTime) -> String;
-
-    /// Returns by how much a printed line may be observed later than a request that followed it.
-    fn output_delay(&self) -> Nanos;
-
-    /// Returns the progress of the final read in a partition.
-    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead>;
-
-    /// Returns a partition of a topic that the final read has not read to its end.
-    fn unread_partition(&self, topic: &str) -> Option<TopicPartition>;
-
-    fn may_compact(&self, topic: &str) -> bool;
-
-    fn has_simulated_writer(&self, topic: &str) -> bool;
-
-    /// Returns why the cluster may have lost the committed record that was at an offset at the time `since`.
-    fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption>;
-
-    /// Returns why a record that a program has sent at the time `sent` may no longer be at its offset.
-    fn lost_write(
-        &self,
-        partition: &TopicPartition,
-        record: AckedRecord<'_>,
-        sent: SimTime,
-    ) -> Option<Exemption>;
-
-    /// Returns why the cluster may have lost, within `span`, the offsets that a group had committed at its start.
-    fn offsets_loss(&self, group: &str, span: Range<SimTime>) -> Option<Exemption>;
-
-    /// Returns why a leader may have appended a batch of an idempotent producer twice.
-    fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption>;
-
-    /// Returns whether the frames have every commit of a group, and a loss of its offsets would have evidence.
-    fn sees_all_commits(&self, _group: &str) -> bool {
-        true
-    }
-
-    /// Returns the offsets that were written while the frames were observed.
-    fn observed_offsets(&self, _partition: &TopicPartition) -> Range<i64> {
-        0..i64::MAX
-    }
-
-    /// Returns true if compaction is known to have passed an offset.
-    fn was_cleaned(&self, _partition: &TopicPartition, _offset: i64) -> bool {
-        false
-    }
-
-    /// Returns what has removed an outside client's record on purpose, if that is known.
-    fn removal(&self, _record: &Acknowledgement) -> Option<Removal> {
-        None
-    }
-
-    /// Returns true if a later leader is known to have lacked a record.
-    fn was_dropped(&self, _record: &Acknowledgement) -> bool {
-        false
-    }
-
-    /// Returns the sentences that say how a record was lost, each after a space.
-    fn cause_of_loss(&self, _record: &Acknowledgement) -> String {
-        String::new()
-    }
-}
 
 /// The journals of all programs of a scenario.
 #[derive(Clone, Debug)]
@@ -173,8 +103,8 @@ pub struct ProgramVerdict {
     /// The reasons why guarantees could not be checked.
     pub problems: Vec<String>,
     pub reports: BTreeMap<String, ProgramReport>,
-    /// For each process: the records that a retry has written twice.
-    pub duplicated: BTreeMap<Arc<str>, u64>,
+    /// For each process: the second copies that its retries have written.
+    pub duplicated: BTreeMap<Arc<str>, BTreeSet<(TopicPartition, i64)>>,
 }
 
 impl Programs {
@@ -396,7 +326,7 @@ impl Programs {
     }
 
     /// Ties the records that programs have sent to those of the final read.
-    pub(crate) fn placement(&self, cluster: &dyn ClusterEvidence) -> Placement {
+    pub(crate) fn placement(&self, cluster: &Checkers) -> Placement {
         Placement::new(&self.journals, &self.log, cluster)
     }
 
@@ -404,7 +334,7 @@ impl Programs {
     pub(crate) fn cases<'a>(
         &'a self,
         placement: &'a Placement,
-        cluster: &'a dyn ClusterEvidence,
+        cluster: &'a Checkers,
     ) -> impl Iterator<Item = Case<'a>> {
         let (journals, names, log) = (&self.journals[..], &self.shared.names, &self.log);
         let started = journals.iter().enumerate().filter(|(_, journal)| !journal.runs.is_empty());
@@ -421,7 +351,7 @@ impl Programs {
     }
 
     /// Lists the sends and the fetches of all programs, after the final read.
-    pub fn operations(&self, cluster: &dyn ClusterEvidence) -> Operations {
+    pub fn operations(&self, cluster: &Checkers) -> Operations {
         Operations::of(&self.cases(&self.placement(cluster), cluster).collect::<Vec<_>>())
     }
 
@@ -440,50 +370,29 @@ impl Programs {
         ProgramReport { starts: journal.runs.len() as u64, libraries, ..ProgramReport::default() }
     }
 
-    /// Returns what the final read shows about the acknowledged records, for the ledger.
-    pub fn writes(&self, cluster: &dyn ClusterEvidence) -> ProgramWrites {
+    /// Passes the final read to the checkers. Returns what it shows about the acknowledged records, for the ledger.
+    pub fn writes(&self, checkers: &mut Checkers) -> ProgramWrites {
+        self.log.report(checkers);
+
         let mut writes = ProgramWrites::new();
-        self.cases(&self.placement(cluster), cluster).for_each(|case| case.add_fates(&mut writes));
+        self.cases(&self.placement(checkers), checkers).for_each(|case| case.add_fates(&mut writes));
         writes
     }
 
-    /// Passes each anomaly of the records that were written or fetched to `judge`, with its finding. Returns for each
-    /// process how many records a retry has written twice.
-    pub(crate) fn for_each_sighting(
-        cases: &[Case<'_>],
-        judge: &mut dyn FnMut(ProgramFinding, &TopicPartition, Sighting<'_>),
-    ) -> BTreeMap<Arc<str>, u64> {
-        let mut duplicated = BTreeMap::new();
-        for case in cases {
-            for retry in case.misplaced_retries(false) {
-                let attempt = case.attempt(retry.send());
-                let writer = &case.journal.runs[attempt.act.run].process;
-                *duplicated.entry(writer.clone()).or_default() +=
-                    u64::from(matches!(retry, Misplaced::Repeated(_)));
+    /// Judges all programs, once the ledger is closed.
+    pub fn judge(&self, checkers: &Checkers) -> ProgramVerdict {
+        let placement = self.placement(checkers);
+        let cases: Vec<_> = self.cases(&placement, checkers).collect();
+        let mut verdict = self.judge_deliveries(&cases);
 
-                let producer_id = attempt.sequence.map(|(producer_id, ..)| producer_id);
-                judge(
-                    case.retry_finding(retry),
-                    &attempt.partition,
-                    Sighting::Retry {
-                        writer,
-                        producer_id,
-                        first_sent: case.journal.output.first_sent(attempt),
-                        last_sent: case.journal.output.last_sent(attempt),
-                    },
-                );
-            }
-        }
-        reads::for_each_anomaly(cases, &mut |it| judge(it.finding, &it.record.partition, it.sighting));
-        duplicated
-    }
-
-    pub(crate) fn lost_commits(&self, cluster: &dyn ClusterEvidence) -> Vec<ProgramFinding> {
-        self.shared.commits.findings(cluster)
+        let mut findings = Vec::new();
+        verdict.duplicated = advise(&cases, checkers, |finding| finding.add_to(&mut findings));
+        verdict.findings.append(&mut findings);
+        verdict
     }
 
     /// Checks the guarantee and the habits of each program.
-    pub(crate) fn judge_deliveries(&self, cases: &[Case<'_>]) -> ProgramVerdict {
+    fn judge_deliveries(&self, cases: &[Case<'_>]) -> ProgramVerdict {
         let mut verdict = ProgramVerdict::default();
         for case in cases {
             let Case { index, journal, .. } = *case;
@@ -500,6 +409,62 @@ impl Programs {
         }
         verdict
     }
+}
+
+/// Passes each finding of the checkers about programs to `report`, with its advice. Returns
+/// [`ProgramVerdict::duplicated`].
+fn advise(
+    cases: &[Case<'_>],
+    checkers: &Checkers,
+    mut report: impl FnMut(ProgramFinding),
+) -> BTreeMap<Arc<str>, BTreeSet<(TopicPartition, i64)>> {
+    losses::findings(cases, checkers).for_each(&mut report);
+
+    let mut duplicated = BTreeMap::<_, BTreeSet<_>>::new();
+    for case in cases {
+        let retries = case.misplaced_retries(false);
+        for retry in &retries {
+            if let Misplaced::Repeated([(first, _), (_, offset)]) = *retry {
+                let attempt = case.attempt(first);
+                let process = case.journal.runs[attempt.act.run].process.clone();
+                duplicated.entry(process).or_default().insert((attempt.partition.clone(), offset));
+            }
+        }
+
+        // An explanation decodes its batch, and holds for all records of that batch.
+        let kind = |retry: &Misplaced| (std::mem::discriminant(retry), retry.attempts());
+        for alike in retries.chunk_by(|one, next| kind(one) == kind(next)) {
+            report(ProgramFinding { count: alike.len() as u64, ..case.retry_finding(alike[0]) });
+        }
+    }
+
+    for (violation, exemption) in checkers.witnessed_violations() {
+        report(with_mistake(violation, exemption, checkers));
+    }
+    duplicated
+}
+
+/// Adds the mistake to a violation that the checkers have described.
+fn with_mistake(violation: Violation, exemption: Option<Exemption>, checkers: &Checkers) -> ProgramFinding {
+    let mistake = match violation.cause {
+        Cause::Allowed(ExemptionKind::ReadsUncommitted) => Mistake::ReadUncommitted,
+        _ => Mistake::Cluster,
+    };
+    let clue = match (&violation.detail, violation.partition().zip(violation.offset)) {
+        (Detail::Witnessed(witnesses), Some((partition, offset))) if mistake == Mistake::Cluster => {
+            let records = witnesses.iter().map(|it| Acknowledgement {
+                partition: partition.clone(),
+                offset,
+                broker: it.broker,
+                at: it.at,
+            });
+            // A leader that was replaced may respond later than its successor.
+            records.min_by_key(|record| !checkers.was_dropped(record)).map_or(Clue::None, Clue::Gone)
+        }
+        _ => Clue::None,
+    };
+    let explanation = Explanation { exemption, clue, ..mistake.because(String::new()) };
+    explanation.finding(violation.checker, violation.subject, &violation.text)
 }
 
 /// Rebuilds a map with full nodes. Insertions in ascending order leave half of each node empty.

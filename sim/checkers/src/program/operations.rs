@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use reports::ClientReport;
-use reports::ledger::{Balance, Unchecked};
 use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 
 use super::case::Case;
 use super::journal::{Answer, Attempt, Read};
-use super::log::{Fate, SendId, acked_offset, acknowledgement};
+use super::log::{Fate, SendId, acked_offset};
 use crate::history::Message;
-use crate::ledger::{self, State};
 
 #[derive(Clone, Debug, Default)]
 pub struct Operations {
@@ -115,19 +113,14 @@ impl Operations {
 }
 
 impl Case<'_> {
-    /// Counts the program's operations without listing them. Also returns its balance in each topic.
-    pub(super) fn statistics(&self) -> (ClientReport, BTreeMap<Arc<str>, Balance>) {
-        let mut balances = BTreeMap::<_, Balance>::new();
+    /// Counts the program's operations without listing them. The ledger has the acknowledged and the lost ones.
+    pub(super) fn statistics(&self) -> ClientReport {
         let (mut client, mut latencies) = (ClientReport::default(), Vec::new());
         for sends in self.records() {
             let send = self.send_operation(&sends);
             client.sent += 1;
             match send.outcome {
-                Outcome::Acknowledged => {
-                    let balance = balances.entry(send.partition.topic.clone()).or_default();
-                    balance.acknowledged += 1;
-                    ledger::add(balance, 1, self.state(&send, &sends));
-                }
+                Outcome::Acknowledged => {}
                 Outcome::Failed => client.failed += 1,
                 Outcome::Indefinite => client.indefinite += 1,
             }
@@ -143,23 +136,7 @@ impl Case<'_> {
             |last: usize| [50, 99, 100].map(|percent| latencies[last * percent / 100] as f64 / 1e6);
         client.latency_ms = latencies.len().checked_sub(1).map(percentiles);
         client.received = self.journal.reads.all.iter().map(|read| read.records.len() as u64).sum();
-        client.acked = balances.values().map(|balance| balance.acknowledged).sum();
-        client.lost = balances.values().map(|balance| balance.lost).sum();
-        (client, balances)
-    }
-
-    /// Returns what has become of an acknowledged record of an outside client.
-    fn state(&self, send: &SendOperation, sends: &[SendId]) -> State {
-        let last = sends[sends.len() - 1];
-        match self.placement.fate(last) {
-            _ if !send.found_at.is_empty() => State::Present,
-            _ if send.is_lost => State::Lost,
-            _ if send.offset.is_none() => State::Unchecked(Unchecked::NoOffset),
-            Fate::Removed(_) => acknowledgement(last, self.attempt(last))
-                .and_then(|record| self.cluster.removal(&record))
-                .map_or(State::Unchecked(Unchecked::RealNodes), State::Removed),
-            _ => State::Unchecked(Unchecked::Unreadable),
-        }
+        client
     }
 
     fn found_at(&self, id: SendId) -> Option<i64> {

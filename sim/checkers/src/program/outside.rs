@@ -1,32 +1,33 @@
 //! The verdict on the outside clients of a real cluster, from their recorded frames and the logs.
 //!
 //! Nothing is known about their processes, so all connections with one `client.id` are one program that never ends.
-//! No setting exempts a lost or repeated write: the user asks whether it happened.
+//! The checkers judge them as in a run, but their exemptions do not count: the user asks whether harm happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use client::WholeRecord;
-use reports::ledger::{Account, LedgerReport, Unchecked};
+use reports::ledger::{Account, Balance, LedgerReport, Unchecked};
 use reports::{ClientReport, ProgramReport, ProgramWarning, condense};
+use scenario::Scenario;
 use scenario::program::{Delivery, Guarantee, InputFilter, Sink, Source};
 pub use scenario::program::{IdSource, IdSourceError};
 use wire::sorted::SortedSet;
 use wire::{ApiKey, TopicPartition, Uuid};
-use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+use world::{ProcEvent, ProcId, ProgramEvent, SimEventKind, SimTime};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::case::{Case, ProgramFinding};
 use super::frames::{self, Decoder, Request};
 use super::ids::{InputIds, excerpt};
-use super::log::{Acknowledgement, Placement, SendId, acknowledgement};
+use super::log::Placement;
 use super::names::MessageNames;
-use super::resends::Misplaced;
 pub use super::stored::{Logs, PartitionRecords, SentBatches, StoredBatch};
-use super::{ClusterEvidence, Ending, Operations, Programs, reads};
-use crate::Checker;
-use crate::ledger::{self, State};
+use super::{Effects, Ending, Operations, Programs};
+use crate::ledger::{self, State, Writer, WriterKind};
+use crate::suite::{Checkers, LogState, Settlement};
+use crate::{Checker, ExemptionKind};
 
 /// An entry of a recording.
 #[derive(Clone, Copy, Debug)]
@@ -60,32 +61,10 @@ pub struct OutsideDelivery {
     pub result_id: Option<IdSource>,
 }
 
-/// A finding, with what a report needs to look up the events behind its first occurrence.
-#[derive(Clone, Debug)]
-pub struct OutsideFinding {
-    pub finding: ProgramFinding,
-    pub clue: Clue,
-}
-
-#[derive(Clone, Debug)]
-pub enum Clue {
-    /// This record is no longer in the log.
-    Gone(Acknowledgement),
-    /// A client sent a batch at both times.
-    Retried {
-        client: Arc<str>,
-        broker: i32,
-        first: SimTime,
-        again: SimTime,
-    },
-    None,
-}
-
 /// The verdict on the writes, fetches and commits of all clients.
 #[derive(Clone, Debug, Default)]
 pub struct ClientsVerdict {
-    pub findings: Vec<OutsideFinding>,
-    pub warnings: Vec<String>,
+    pub findings: Vec<ProgramFinding>,
     /// The statistics of the clients that have sent or fetched records, by their names.
     pub clients: BTreeMap<String, ClientReport>,
     pub ledger: LedgerReport,
@@ -105,6 +84,8 @@ pub struct DeliveryVerdict {
 pub struct OutsideClients<'a> {
     recorded: &'a Recorded<'a>,
     programs: Programs,
+    /// They have handled the frames. The caller tells them about the logs that it reads.
+    pub checkers: Checkers,
     /// The `client.id` of each journal.
     clients: Vec<&'a Arc<str>>,
     /// The acknowledged records by journal and topic, including those before a deletion. Empty without deletions.
@@ -122,8 +103,14 @@ pub fn display_name(client_id: &str) -> String {
 }
 
 impl Recorded<'_> {
-    /// Passes the frames to the journals. `journal_of` returns the journal of a client, or `None` to leave it out.
-    fn replay(&self, programs: &mut Programs, journal_of: impl Fn(&Arc<str>) -> Option<usize>) {
+    /// Passes the frames to the journals, and their effects to `report`, with the index and the name of the journal.
+    /// `journal_of` returns the journal of a client, or `None` to leave it out.
+    fn replay(
+        &self,
+        programs: &mut Programs,
+        journal_of: impl Fn(&Arc<str>) -> Option<usize>,
+        mut report: impl FnMut(usize, &Arc<str>, SimTime, Effects),
+    ) {
         let names: Vec<Arc<str>> =
             programs.journals.iter().map(|journal| journal.name.as_str().into()).collect();
         for (index, name) in names.iter().enumerate() {
@@ -138,7 +125,9 @@ impl Recorded<'_> {
         for Traffic { at, client, event } in &self.traffic {
             let Some(index) = journal_of(client) else { continue };
             self.reveal(&mut programs.shared.decoder, *at);
-            programs.on_event(index, &names[index], *at, &SimEventKind::Program((*event).clone()));
+            let effects =
+                programs.on_event(index, &names[index], *at, &SimEventKind::Program((*event).clone()));
+            report(index, &names[index], *at, effects);
         }
     }
 
@@ -179,7 +168,8 @@ impl Recorded<'_> {
 }
 
 impl<'a> OutsideClients<'a> {
-    pub fn new(recorded: &'a Recorded<'a>) -> OutsideClients<'a> {
+    /// `scenario` declares the nodes. Records with `acks=0` that were sent from `began` on need not have arrived.
+    pub fn new(recorded: &'a Recorded<'a>, scenario: &Scenario, began: SimTime) -> OutsideClients<'a> {
         let clients: SortedSet<&Arc<str>> = recorded.traffic.iter().map(|traffic| traffic.client).collect();
         let clients: Vec<&Arc<str>> = clients.into_iter().collect();
         let journals = clients.iter().map(|client| (display_name(client), None)).collect();
@@ -188,7 +178,11 @@ impl<'a> OutsideClients<'a> {
         let mut ever_acknowledged = BTreeMap::new();
         if !recorded.deleted.is_empty() {
             let mut all = programs.clone();
-            Recorded { deleted: BTreeMap::new(), ..recorded.clone() }.replay(&mut all, journal_of);
+            Recorded { deleted: BTreeMap::new(), ..recorded.clone() }.replay(
+                &mut all,
+                journal_of,
+                |_, _, _, _| {},
+            );
             for (index, output) in all.journals.iter().map(|journal| &journal.output).enumerate() {
                 for attempt in output.attempts.iter().filter(|attempt| output.is_confirmed(attempt)) {
                     let count =
@@ -197,8 +191,21 @@ impl<'a> OutsideClients<'a> {
                 }
             }
         }
-        recorded.replay(&mut programs, journal_of);
-        OutsideClients { recorded, programs, clients, ever_acknowledged }
+
+        let mut checkers = Checkers::of_recording(scenario);
+        for (index, journal) in (0..).zip(&programs.journals) {
+            let process: Arc<str> = journal.name.as_str().into();
+            let writer = Writer { client: process.clone(), process, kind: WriterKind::Program };
+            checkers.ledger.register(ProcId(index), writer);
+        }
+        recorded.replay(&mut programs, journal_of, |index, name, at, effects| {
+            effects
+                .events
+                .into_iter()
+                .for_each(|event| event.report(&mut checkers, ProcId(index as u32), name, at));
+        });
+        programs.shared.in_flight_from = began;
+        OutsideClients { recorded, programs, checkers, clients, ever_acknowledged }
     }
 
     /// Returns the topics that clients have written to or fetched from.
@@ -218,48 +225,70 @@ impl<'a> OutsideClients<'a> {
     }
 
     /// Judges the writes, fetches and commits. It takes the logs in, so it is called once.
-    pub fn judge(&mut self, logs: &mut Logs, cluster: &dyn ClusterEvidence) -> ClientsVerdict {
+    pub fn judge(&mut self, logs: &mut Logs) -> ClientsVerdict {
         for (partition, records) in logs {
             self.programs.log.insert(partition.clone(), records.take_fingerprints());
         }
-        let placement = Placement::new(&self.programs.journals, &self.programs.log, cluster);
-        let cases: Vec<Case<'_>> = self.programs.cases(&placement, cluster).collect();
-        let mut verdict = ClientsVerdict::default();
-        for case in &cases {
-            let (statistics, mut balances) = case.statistics();
-            for ((_, topic), all) in
-                self.ever_acknowledged.iter().filter(|((index, _), _)| *index == case.index)
-            {
-                // The logs of a deleted topic cannot show whether its records were lost before.
-                let balance = balances.entry(topic.clone()).or_default();
-                let deleted = all.saturating_sub(balance.acknowledged);
-                balance.acknowledged += deleted;
-                ledger::add(balance, deleted, State::Unchecked(Unchecked::RealNodes));
-            }
-            for (topic, balance) in balances {
-                assert!(balance.adds_up(), "each message has one state: {balance:?}");
-                let (producer, topic) = (case.journal.name.clone(), topic.to_string());
-                verdict.ledger.accounts.push(Account { producer, topic, balance });
-            }
-            verdict.add_writes(case, self.clients[case.index], statistics);
-        }
-        reads::for_each_anomaly(&cases, &mut |anomaly| match anomaly.finding.violation.checker {
-            // The reuse of a lost write's offset is the same event as that loss, unless a consumer has seen the record.
-            _ if !anomaly.was_fetched => {}
-            Checker::AbortedRead => verdict.add(anomaly.finding, Clue::None),
-            _ => {
-                verdict.add(ProgramFinding { exemption: None, ..anomaly.finding }, Clue::Gone(anomaly.record))
+        let writes = self.programs.writes(&mut self.checkers);
+        let logs = self.checkers.ledger_partitions().map(|(at, ..)| (at, LogState::Led(None))).collect();
+        self.checkers.settle(&Settlement { logs, ..Settlement::default() }, Some(&writes));
+
+        let placement = self.programs.placement(&self.checkers);
+        let cases: Vec<Case<'_>> = self.programs.cases(&placement, &self.checkers).collect();
+        let mut verdict = ClientsVerdict { ledger: self.ledger(), ..ClientsVerdict::default() };
+        let duplicated = super::advise(&cases, &self.checkers, |mut finding| {
+            // Reading aborted records is what the client has asked for.
+            finding.exemption.take_if(|it| it.kind != ExemptionKind::ReadsUncommitted);
+            // The producers that share a client.id have no order among them.
+            if finding.violation.checker != Checker::NonmonotonicSend {
+                finding.add_to(&mut verdict.findings);
             }
         });
-        for finding in self.programs.shared.commits.findings(cluster) {
-            verdict.add(finding, Clue::None);
+
+        for case in &cases {
+            let name = &case.journal.name;
+            let mut statistics = case.statistics();
+            statistics.duplicated = duplicated.get(name.as_str()).map_or(0, BTreeSet::len) as u64;
+            for (_, writer, balance) in self.checkers.ledger.balances() {
+                if *writer.process == **name {
+                    statistics.acked += balance.acknowledged;
+                    statistics.lost += balance.lost;
+                }
+            }
+            if statistics.sent + statistics.received > 0 {
+                verdict.clients.insert(name.clone(), statistics);
+            }
         }
+        verdict.retries = duplicated.into_values().flatten().collect();
         verdict
     }
 
+    fn ledger(&self) -> LedgerReport {
+        let mut balances = BTreeMap::<(String, String), Balance>::new();
+        for (at, writer, balance) in self.checkers.ledger.balances() {
+            balances
+                .entry((writer.process.to_string(), self.checkers.topic_of(at)))
+                .or_default()
+                .add(&balance);
+        }
+
+        // The logs of a deleted topic cannot show whether its records were lost before.
+        for ((index, topic), all) in &self.ever_acknowledged {
+            let producer = self.programs.journals[*index].name.clone();
+            let balance = balances.entry((producer, topic.to_string())).or_default();
+            let deleted = all.saturating_sub(balance.acknowledged);
+            balance.acknowledged += deleted;
+            ledger::add(balance, deleted, State::Unchecked(Unchecked::RealNodes));
+        }
+
+        let accounts =
+            balances.into_iter().map(|((producer, topic), balance)| Account { producer, topic, balance });
+        LedgerReport { accounts: accounts.collect(), ..LedgerReport::default() }
+    }
+
     /// Lists every send and fetch for a film, after [`OutsideClients::judge`].
-    pub fn operations(&self, cluster: &dyn ClusterEvidence) -> Operations {
-        self.programs.operations(cluster)
+    pub fn operations(&self) -> Operations {
+        self.programs.operations(&self.checkers)
     }
 
     /// Frees the records of the logs and journals, which only `judge` and `operations` read.
@@ -276,12 +305,11 @@ impl<'a> OutsideClients<'a> {
         &self,
         delivery: &OutsideDelivery,
         logs: &Logs,
-        cluster: &dyn ClusterEvidence,
         clients: &ClientsVerdict,
         ends: &BTreeMap<i32, i64>,
     ) -> DeliveryVerdict {
         let OutsideDelivery { from, to, guarantee, ordered, only, .. } = delivery.clone();
-        let ids = match self.input_ids(delivery, logs, cluster, clients) {
+        let ids = match self.input_ids(delivery, logs, clients) {
             Ok(ids) => ids,
             Err(problem) => return DeliveryVerdict { problem: Some(problem), ..DeliveryVerdict::default() },
         };
@@ -299,14 +327,14 @@ impl<'a> OutsideClients<'a> {
         let mut programs =
             Programs::with_names(MessageNames::outside(ids), vec![(name, Some(checked.clone()))]);
         programs.journals[0].reads.forget_records();
-        self.recorded.replay(&mut programs, |client| service.contains(&client).then_some(0));
+        self.recorded.replay(&mut programs, |client| service.contains(&client).then_some(0), |_, _, _, _| {});
         super::repack(&mut programs.journals[0].input.fetched);
         for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *from || *at.topic == *to) {
             programs.log.insert(partition.clone(), Vec::with_capacity(records.count()));
             records.committed().for_each(|record| programs.on_final_record(partition, &record));
         }
-        let placement = Placement::new(&programs.journals, &programs.log, cluster);
-        let case = programs.cases(&placement, cluster).next().expect("the replay starts each journal");
+        let placement = Placement::new(&programs.journals, &programs.log, &self.checkers);
+        let case = programs.cases(&placement, &self.checkers).next().expect("the replay starts each journal");
         let ends = ends.iter().map(|(index, end)| (TopicPartition::new(&*from, *index), *end)).collect();
         let judgement = case.judge(&checked, Ending::Ongoing, &ends);
         let warnings = case.warnings(0).into_iter().chain(case.ambiguous_ids(delivery)).collect();
@@ -337,13 +365,12 @@ impl<'a> OutsideClients<'a> {
         &self,
         delivery: &OutsideDelivery,
         logs: &Logs,
-        cluster: &dyn ClusterEvidence,
         clients: &ClientsVerdict,
     ) -> Result<InputIds, String> {
         let retries = clients.retries.clone();
         let mut ids = InputIds::new(delivery.id.clone(), delivery.result_id.clone(), retries);
         for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *delivery.from) {
-            let first_new = cluster.observed_offsets(partition).start;
+            let first_new = self.checkers.observed_offsets(partition).start;
             for record in records.committed() {
                 let WholeRecord { offset, value, .. } = &record;
                 let is_selected = || delivery.only.as_ref().is_none_or(|only| only.matches(value));
@@ -364,58 +391,6 @@ impl<'a> OutsideClients<'a> {
         self.recorded.for_each_sent(&delivery.to, period, |record| ids.add_deleted_result(record));
         ids.repack();
         Ok(ids)
-    }
-}
-
-impl ClientsVerdict {
-    fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>, mut statistics: ClientReport) {
-        let mut unacknowledged = 0;
-        // An explanation decodes its batch, and holds for all records of that batch.
-        for alike in Vec::from_iter(case.absent_records()).chunk_by(|one, next| one.attempt == next.attempt) {
-            let (attempt, count) = (case.attempt(alike[0]), alike.len() as u64);
-            let Some(ack) = acknowledgement(alike[0], attempt) else {
-                unacknowledged += count;
-                continue;
-            };
-            let (headline, explanation) = case.explain_absent(alike[0]);
-            let subject = reads::subject(&attempt.partition);
-            let finding = explanation.allowed_by(None).finding(Checker::LostWrite, subject, &headline);
-            self.add(ProgramFinding { count, ..finding }, Clue::Gone(ack));
-        }
-
-        // The producers that share a client.id have no order among them.
-        let repeated = case.misplaced_retries(false).into_iter().filter_map(|retry| match retry {
-            Misplaced::Repeated(copies) => Some(copies),
-            Misplaced::Overtaken { .. } => None,
-        });
-        let attempts = |copies: &[(SendId, i64); 2]| copies.map(|(id, _)| id.attempt);
-        for alike in Vec::from_iter(repeated).chunk_by(|one, next| attempts(one) == attempts(next)) {
-            let [first, again] = alike[0].map(|(id, _)| case.attempt(id));
-            for [_, (_, offset)] in alike {
-                statistics.duplicated += u64::from(self.retries.insert((first.partition.clone(), *offset)));
-            }
-            let finding = case.retry_finding(Misplaced::Repeated(alike[0]));
-            let (broker, first, again) = (first.broker, first.act.at.time, again.act.at.time);
-            let clue = Clue::Retried { client: client.clone(), broker, first, again };
-            self.add(ProgramFinding { count: alike.len() as u64, ..finding }, clue);
-        }
-
-        if statistics.sent + statistics.received > 0 {
-            self.clients.insert(case.journal.name.clone(), statistics);
-        }
-        if unacknowledged > 0 {
-            self.warnings.push(format!(
-                "the logs lack {unacknowledged} of the records that {} sent with acks=0. No broker acknowledges such records",
-                case.journal.name
-            ));
-        }
-    }
-
-    fn add(&mut self, finding: ProgramFinding, clue: Clue) {
-        match self.findings.iter_mut().find(|known| known.finding.is_like(&finding)) {
-            Some(known) => known.finding.count += finding.count,
-            None => self.findings.push(OutsideFinding { finding, clue }),
-        }
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::case::{Case, Explanation, ProgramFinding};
+use super::case::{Case, Clue, Explanation, ProgramFinding, subject};
 use super::journal::{Answer, Attempt, Stamp};
 use super::log::{Fate, SendId, sends_of};
-use super::reads::subject;
 use crate::Checker;
 use crate::mistake::Mistake;
 
@@ -19,6 +18,14 @@ pub enum Misplaced {
 }
 
 impl Misplaced {
+    /// Returns the two attempts that it concerns. Retries with the same ones have the same explanation.
+    pub fn attempts(self) -> [usize; 2] {
+        match self {
+            Misplaced::Repeated([(first, _), (again, _)]) => [first.attempt, again.attempt],
+            Misplaced::Overtaken { first_try, older: (again, _), .. } => [first_try.attempt, again.attempt],
+        }
+    }
+
     pub fn send(self) -> SendId {
         match self {
             Misplaced::Repeated([(id, _), _]) | Misplaced::Overtaken { older: (id, _), .. } => id,
@@ -109,16 +116,29 @@ impl<'a> Case<'a> {
         misplaced
     }
 
-    /// Returns the finding of a retry, which is not judged yet.
+    /// Returns the finding of a retry, as the checkers judge it.
     pub(super) fn retry_finding(&self, retry: Misplaced) -> ProgramFinding {
         let checker = match retry {
             Misplaced::Repeated(_) => Checker::Duplicate,
             Misplaced::Overtaken { .. } => Checker::NonmonotonicSend,
         };
+        let attempt = self.attempt(retry.send());
+        let process = self.journal.runs[attempt.act.run].process.clone();
+        let producer_id = attempt.sequence.map(|(producer_id, ..)| producer_id);
+        let sent = self.journal.output.first_sent(attempt)..=self.journal.output.last_sent(attempt);
+        let exemption = self.cluster.misplaced_retry(&attempt.partition, &process, producer_id, sent);
+
+        let [first, again] = retry.attempts().map(|index| &self.journal.output.attempts[index]);
+        let clue = Clue::Retried {
+            process,
+            broker: first.broker,
+            first: first.act.at.time,
+            again: again.act.at.time,
+        };
         let (headline, explanation) = self.explain_retry(retry);
-        explanation.allowed_by(None).finding(
+        Explanation { exemption, clue, ..explanation }.finding(
             checker,
-            subject(&self.attempt(retry.send()).partition),
+            subject(&attempt.partition),
             &headline,
         )
     }

@@ -62,7 +62,7 @@ impl Checkers {
                         {
                             self.transactions.written(client.index, at, *base_offset, records.len(), branch);
                         }
-                        self.on_writer_event(client.proc, event);
+                        self.on_writer_event(client.proc, client.index, event);
                     }
                 }
             }
@@ -121,7 +121,7 @@ impl Checkers {
             }
             _ => {}
         }
-        self.on_writer_event(client.proc, event);
+        self.on_writer_event(client.proc, client.index, event);
     }
 
     fn on_producer_event(&mut self, producer: u32, event: &ClientEvent) {

@@ -8,11 +8,14 @@ mod clients;
 mod describe;
 mod exemptions;
 mod faults;
+#[cfg(test)]
+mod fixtures;
 mod ledger;
 mod mirror;
 mod nodes;
-mod programs;
+mod queries;
 mod retries;
+mod unnamed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,7 +52,6 @@ pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 use ledger::{CommandBatches, EarlierFindings};
 pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
-pub use programs::FinalEvidence;
 
 /// The number of messages that a finding names, which bounds its memory.
 const MAX_NAMED_MESSAGES: usize = 1 << 16;
@@ -68,7 +70,7 @@ pub struct Finding {
     /// The number of occurrences. It is 0 for a loss whose records have all come back, which no report shows.
     pub count: u64,
     /// The occurrences that are about a message with a name.
-    named: Vec<(Message, SimTime)>,
+    pub(crate) named: Vec<(Message, SimTime)>,
 }
 
 impl Finding {

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use client::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
 use wire::ErrorCode;
-use world::ProcId;
+use world::{ProcId, SimTime};
 
 use super::{Checkers, ClientInfo};
 use crate::evidence::Exemption;
 use crate::evidence::clock::Moment;
 use crate::evidence::resends::{Reset, Unrecognized};
 use crate::history::Message;
-use crate::program::Refusal;
 use crate::{Detail, ExemptionKind, Subject, Violation};
 
 /// Returns the first message of a batch.
@@ -42,11 +41,16 @@ impl Checkers {
         }
     }
 
-    /// Records that the retry of a program or a command got OUT_OF_ORDER_SEQUENCE_NUMBER.
-    pub(super) fn on_refusal(&mut self, Refusal { partition, producer_id, first_sent }: Refusal) {
+    /// Records that the retry of a batch without names got OUT_OF_ORDER_SEQUENCE_NUMBER.
+    pub(crate) fn on_retry_refused(
+        &mut self,
+        partition: &TopicPartition,
+        producer_id: i64,
+        first_sent: SimTime,
+    ) {
         let at = self.history.partition(&partition.topic, partition.partition);
         let causes =
-            self.causes_of_refusal(&partition, |id| id == producer_id, |moment| moment.at >= first_sent);
+            self.causes_of_refusal(partition, |id| id == producer_id, |moment| moment.at >= first_sent);
         for (until, exemption) in causes {
             self.resends.add_unrecognized_batches((at, producer_id), first_sent..=until.at, exemption);
         }
@@ -103,7 +107,7 @@ impl Checkers {
 
     /// Records the offsets that a command's producer wrote.
     pub fn on_command_event(&mut self, command: ProcId, event: &ClientEvent) {
-        self.on_writer_event(command, event);
+        self.on_writer_event(command, 0, event);
         self.on_console_event(command, event);
         self.follow_command_batches(command, event);
         match event {

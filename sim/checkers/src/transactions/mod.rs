@@ -17,17 +17,20 @@
 //! [`OpenTransactions`] inspects the brokers at the end of a run: every transaction that is open in a log
 //! must be known to a coordinator, which will end it.
 
+mod fetched;
 mod markers;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 use world::SimTime;
 
 use crate::evidence::Exemption;
-use crate::history::{FinalRead, History, PartitionIndex};
+use crate::history::{FinalRead, History, PartitionIndex, Witness};
 use crate::{Checker, ExemptionKind};
+pub use fetched::FetchedRecord;
 pub use markers::Branch;
 use markers::Markers;
 
@@ -164,6 +167,8 @@ pub struct Transactions {
     /// The start time of each transactional id's last committed transaction.
     last_committed: SortedMap<String, SimTime>,
     markers: Markers,
+    /// The transactional records that Fetch responses have had, with the first response for each.
+    fetched: BTreeMap<FetchedRecord, Arc<Witness>>,
     anomalies: Vec<TransactionAnomaly>,
 }
 
@@ -307,6 +312,8 @@ impl Transactions {
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
+        self.fetched.retain(|record, _| history.topic_and_number(record.at).0 != topic);
+
         let mut partitions: SortedSet<PartitionIndex> = self.by_record.keys().map(|(at, ..)| *at).collect();
         partitions.extend(self.markers.partitions());
         for at in partitions.into_iter().filter(|at| history.name(*at).0 == topic) {

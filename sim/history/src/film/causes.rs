@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::program::Acknowledgement;
+use checkers::evidence::terms::Acknowledgement;
 use checkers::{Checker, Violation};
 use reports::VerbKind;
 use scenario::ClusterId;

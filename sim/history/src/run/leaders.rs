@@ -1,7 +1,7 @@
 //! Who has led each partition, and which faults have made it lose or repeat a record.
 
 use broker_core::event::{ChangeReason, Event};
-use checkers::program::Acknowledgement;
+use checkers::evidence::terms::{Acknowledgement, Term};
 use scenario::ClusterId;
 use wire::ApiKey;
 use world::{ProcId, SimTime};
@@ -14,16 +14,6 @@ pub struct Leaders {
     /// In the order of their epochs.
     pub terms: Vec<Term>,
     pub(crate) elections: Vec<Election>,
-}
-
-/// A broker has begun to act as the leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Term {
-    pub at: SimTime,
-    pub broker: i32,
-    pub epoch: i32,
-    /// The end of the broker's log at that time.
-    pub start: i64,
 }
 
 /// A controller has committed another leader, or none.
@@ -59,15 +49,9 @@ impl Leaders {
         }
     }
 
-    /// Returns the last term of the broker before its statement. The record is from that epoch or an earlier one.
-    pub fn term_of(&self, record: &Acknowledgement) -> Option<&Term> {
-        self.terms.iter().rfind(|term| term.broker == record.broker && term.at <= record.at)
-    }
-
     /// Returns the first later leader whose log ended before the record.
     pub fn leader_without(&self, record: &Acknowledgement) -> Option<&Term> {
-        let epoch = self.term_of(record)?.epoch;
-        self.terms.iter().find(|term| term.epoch > epoch && term.start <= record.offset)
+        record.leader_without(&self.terms)
     }
 
     pub fn is_unclean(&self, term: &Term) -> bool {
@@ -116,7 +100,7 @@ impl RunHistory {
             faults.extend(obstacles.max_by_key(|it| it.delay));
             let absences = followers.iter().flat_map(|proc| self.faults_of(*proc));
             faults.extend(absences.filter(|it| it.ends_process() && it.overlaps(&(end..=end))));
-            let epoch = leaders.term_of(record).map(|term| term.epoch);
+            let epoch = record.term(&leaders.terms).map(|term| term.epoch);
             let deposition = leaders.elections.iter().find(|it| Some(it.epoch) > epoch);
             faults.extend(deposition.and_then(|it| self.behind_deposition(cluster, it)));
         }

@@ -30,7 +30,7 @@ pub use expiries::Timeouts;
 pub(crate) use faults::a_request;
 pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, Period};
 pub(crate) use leaders::Election;
-pub use leaders::{Leaders, Term};
+pub use leaders::Leaders;
 pub(crate) use members::{GroupHistory, MemberChange};
 pub(crate) use obstructions::NodeTraffic;
 use share::ErrorStreaks;

@@ -1,7 +1,7 @@
 //! Explains a finding through the life of its record: the append, the copies, the acknowledgement and the removal. The
 //! faults and the election between them come from the run's history. A finding without a record gets only its table.
 
-use checkers::program::Acknowledgement;
+use checkers::evidence::terms::Acknowledgement;
 use checkers::{Checker, Detail, Subject, Violation};
 use history::run::Fault;
 use reports::{KeyEventRow, condense};

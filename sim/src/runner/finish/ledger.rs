@@ -25,7 +25,7 @@ impl ScenarioRunner {
             self.inspect_disks(probe);
         }
         self.observer.check_history(probe.now());
-        let writes = judges_programs.then(|| self.observer.program_writes(&self.scenario)).flatten();
+        let writes = judges_programs.then(|| self.observer.program_writes()).flatten();
         let settlement = self.settlement(probe);
         self.observer.checkers.settle(&settlement, writes.as_ref());
         self.observer.publish_losses(probe.now());

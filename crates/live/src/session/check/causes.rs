@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use checkers::program::Acknowledgement;
-use checkers::program::outside::{Clue, display_name};
+use checkers::program::Clue;
+use checkers::program::outside::display_name;
 use history::run::{BLOCKS, Fault, LinkChange, LinkFaultKind, RunHistory, Timeouts};
 use reports::{KeyEventRow, condense};
 use scenario::{ClusterId, Scenario};
@@ -20,10 +20,6 @@ const HIT_DELAY: Nanos = Nanos::from_millis(200);
 
 pub(super) fn seconds(at: SimTime) -> f64 {
     at.0 as f64 / 1e9
-}
-
-pub(super) fn format_time(at: SimTime) -> String {
-    format!("{:.3} s", seconds(at))
 }
 
 /// Builds a history from entries. Each host of the network is one process, and the nodes come first.
@@ -109,10 +105,12 @@ impl ClusterHistory {
             Clue::Gone(record) => self.partitions.get(&record.partition).map(|known| {
                 run.behind_loss((ClusterId::FIRST, &known.leaders), record, &[], SimTime(u64::MAX))
             }),
-            Clue::Retried { client, broker, first, again } => {
+            Clue::Retried { process, broker, first, again } => {
                 let leader = run.node(ClusterId::FIRST, *broker);
                 let behind = |host: &str| run.behind_retry(*hosts.get(host)?, leader?, *first..=*again);
-                behind(&tap::host_name(client)).or_else(|| behind(tap::ALL_CLIENTS)).map(|it| vec![it])
+                let own = self.client_ids.iter().find(|id| display_name(id) == **process);
+                let own = own.and_then(|id| behind(&tap::host_name(id)));
+                own.or_else(|| behind(tap::ALL_CLIENTS)).map(|it| vec![it])
             }
         };
         faults.unwrap_or_default()
@@ -127,7 +125,7 @@ impl ClusterHistory {
     }
 
     /// Returns the sentence on the steps behind a finding, after a space, or "".
-    pub(super) fn likely_cause(&self, clue: &Clue) -> String {
+    fn likely_cause(&self, clue: &Clue) -> String {
         let steps = self.steps_behind(clue);
         let names = steps.iter().map(|it| format!("step \"{}\" at {:.3} s", it.event, it.at_seconds));
         if steps.is_empty() {
@@ -137,12 +135,13 @@ impl ClusterHistory {
         }
     }
 
-    /// Returns the sentences on how a record was lost, each after a space.
-    pub(super) fn cause_of_loss(&self, record: &Acknowledgement) -> String {
+    /// Returns the sentences on how a finding came about, each after a space.
+    pub(super) fn cause(&self, clue: &Clue) -> String {
+        let Clue::Gone(record) = clue else { return self.likely_cause(clue) };
         let leaders = self.partitions.get(&record.partition).map(|known| &known.leaders);
         let election = leaders
             .and_then(|it| Some(format!(" {}", it.describe(it.leader_without(record)?, SimTime::ZERO))));
-        self.likely_cause(&Clue::Gone(record.clone())) + &election.unwrap_or_default()
+        self.likely_cause(clue) + &election.unwrap_or_default()
     }
 
     /// Returns the table of events for a finding.
@@ -163,14 +162,9 @@ impl ClusterHistory {
                     add(term.at, self.node_name(term.broker), text, format!("end {}", term.start));
                 }
             }
-            Clue::Retried { client, broker, first, again } => {
-                add(
-                    *first,
-                    &display_name(client),
-                    format!("sends the record to broker-{broker}"),
-                    String::new(),
-                );
-                add(*again, &display_name(client), "sends it again".to_owned(), String::new());
+            Clue::Retried { process, broker, first, again } => {
+                add(*first, process, format!("sends the record to broker-{broker}"), String::new());
+                add(*again, process, "sends it again".to_owned(), String::new());
             }
         }
         rows.sort_by(|one, other| one.at_seconds.total_cmp(&other.at_seconds));

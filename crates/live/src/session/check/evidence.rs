@@ -3,19 +3,15 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use checkers::ExemptionKind;
-use checkers::evidence::Exemption;
+use checkers::evidence::real_nodes::ReadLog;
 use checkers::history::FinalRead;
 use checkers::program::outside::{Logs, PartitionRecords, SentBatches};
-use checkers::program::{AckedRecord, Acknowledgement, ClusterEvidence};
+use checkers::suite::Checkers;
 use reports::condense;
 use reports::ledger::Removal;
 use server::Cluster;
 use wire::TopicPartition;
-use wire::sans_io::Nanos;
-use world::SimTime;
 
-use super::causes::format_time;
 use super::history::{ClusterHistory, Liveness, PartitionHistory};
 use super::logs::ReplicaLog;
 
@@ -32,12 +28,7 @@ struct ReadPartition {
     offsets: Range<i64>,
     /// The first offset of the oldest open transaction, or the log end offset.
     stable_end: i64,
-    /// The offsets that were written between the first start of the nodes and the end of the recording.
-    observed: Range<i64>,
-    cleaned: i64,
-    /// The log start offsets of all replicas in order, with what has moved them there.
-    starts: Vec<(i64, Removal)>,
-    epochs: Vec<(Range<i64>, i32)>,
+    log: ReadLog,
 }
 
 impl<'a> Evidence<'a> {
@@ -101,10 +92,15 @@ impl<'a> Evidence<'a> {
         let stable_end =
             batches.iter().find(|batch| batch.is_undecided).map_or(offsets.end, |it| it.base_offset);
         let records = PartitionRecords { start: 0, batches };
-        (
-            ReadPartition { broker, offsets, stable_end, observed, cleaned: 0, starts: Vec::new(), epochs },
-            records,
-        )
+        let leaders = &known.leaders;
+        let log = ReadLog {
+            observed,
+            epochs,
+            terms: leaders.terms.clone(),
+            has_had_unclean_election: leaders.terms.iter().any(|term| leaders.is_unclean(term)),
+            ..ReadLog::default()
+        };
+        (ReadPartition { broker, offsets, stable_end, log }, records)
     }
 
     /// Applies what retention and compaction had done by the time of `later`, which is after the logs were read.
@@ -115,12 +111,12 @@ impl<'a> Evidence<'a> {
             let Some((read, now)) = read.as_mut().zip(later.partitions.get(partition)) else { continue };
             is_unchanged &= now.leaders.terms == self.history.partitions[partition].leaders.terms;
             // A follower that was behind has copied what its leader had left of the log.
-            read.cleaned = now.replicas.values().map(|replica| replica.cleaned).max().unwrap_or(0);
+            read.log.cleaned = now.replicas.values().map(|replica| replica.cleaned).max().unwrap_or(0);
             // Followers adopt the start offset without its reason, so retention sorts first among equal ones.
             let starts = now.replicas.values().flat_map(|replica| &replica.starts);
             let removal = |expired| if expired { Removal::Retention } else { Removal::Deletion };
-            read.starts = starts.map(|&(start, expired)| (start, removal(expired))).collect();
-            read.starts.sort_unstable();
+            read.log.starts = starts.map(|&(start, expired)| (start, removal(expired))).collect();
+            read.log.starts.sort_unstable();
             let start =
                 now.replicas.get(&read.broker).map_or(0, |replica| replica.start).max(read.offsets.start);
             read.offsets = start..read.offsets.end.max(start);
@@ -155,95 +151,17 @@ impl<'a> Evidence<'a> {
         );
         (!undecided.is_empty()).then_some(text).into_iter().collect()
     }
-}
 
-/// Nothing that the cluster does is exempt: the user asks whether records were lost, and not whether Kafka may lose them.
-impl ClusterEvidence for Evidence<'_> {
-    fn format_time(&self, time: SimTime) -> String {
-        format_time(time)
-    }
-
-    fn output_delay(&self) -> Nanos {
-        Nanos::ZERO
-    }
-
-    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
-        Some(match self.read.get(partition)? {
-            Some(read) => FinalRead { start: read.offsets.start, end: read.stable_end, complete: true },
-            None => FinalRead { start: 0, end: 0, complete: false },
-        })
-    }
-
-    fn unread_partition(&self, topic: &str) -> Option<TopicPartition> {
-        self.history.topic(topic).map(|(at, _)| at).find(|at| self.partition(at).is_none()).cloned()
-    }
-
-    fn may_compact(&self, topic: &str) -> bool {
-        self.history.topic(topic).any(|(at, _)| self.partition(at).is_some_and(|read| read.cleaned > 0))
-    }
-
-    fn has_simulated_writer(&self, _: &str) -> bool {
-        false
-    }
-
-    fn loss(&self, _: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
-        None
-    }
-
-    /// Real nodes do not show whether the record was committed. This selects the advice, and exempts nothing.
-    fn lost_write(&self, _: &TopicPartition, record: AckedRecord<'_>, _: SimTime) -> Option<Exemption> {
-        (record.acks == 1).then(|| ExemptionKind::AcksOne.because(String::new()))
-    }
-
-    fn offsets_loss(&self, _: &str, _: Range<SimTime>) -> Option<Exemption> {
-        None
-    }
-
-    fn forgotten_producer(&self, _: &TopicPartition, _: i64) -> Option<Exemption> {
-        None
-    }
-
-    fn sees_all_commits(&self, _: &str) -> bool {
-        !self.history.has_commands
-    }
-
-    fn observed_offsets(&self, partition: &TopicPartition) -> Range<i64> {
-        self.partition(partition).map_or(0..0, |read| read.observed.clone())
-    }
-
-    fn was_cleaned(&self, partition: &TopicPartition, offset: i64) -> bool {
-        self.partition(partition).is_some_and(|read| offset < read.cleaned)
-    }
-
-    fn removal(&self, record: &Acknowledgement) -> Option<Removal> {
-        let Acknowledgement { ref partition, offset, .. } = *record;
-        let leaders = &self.history.partitions.get(partition)?.leaders;
-        let own = leaders.term_of(record)?;
-        // The winner of an unclean election may have had other records at the offsets below its log end.
-        if leaders.terms.iter().any(|term| term.epoch > own.epoch && leaders.is_unclean(term)) {
-            return None;
+    /// Tells the checkers about the logs.
+    pub(super) fn report(&self, checkers: &mut Checkers) {
+        for (partition, read) in &self.read {
+            let unread = ReadPartition::default();
+            let ReadPartition { offsets, stable_end, log, .. } = read.as_ref().unwrap_or(&unread);
+            let extent = FinalRead { start: offsets.start, end: *stable_end, complete: read.is_some() };
+            checkers.on_log_read(partition, extent, log.clone());
         }
-        let ReadPartition { offsets, starts, cleaned, .. } = self.partition(partition)?;
-        let passed = starts.get(starts.partition_point(|(start, _)| *start <= offset));
-        let passed = passed.filter(|_| offset < offsets.start).map(|(_, removal)| *removal);
-        passed.or((offset < *cleaned).then_some(Removal::Compaction))
-    }
-
-    fn was_dropped(&self, record: &Acknowledgement) -> bool {
-        let Some((known, read)) =
-            self.history.partitions.get(&record.partition).zip(self.partition(&record.partition))
-        else {
-            return false;
-        };
-        // A second unclean election can bring the record back.
-        let is_back = || {
-            let epoch = read.epochs.iter().find(|(offsets, _)| offsets.contains(&record.offset));
-            epoch.zip(known.leaders.term_of(record)).is_some_and(|((_, epoch), term)| *epoch <= term.epoch)
-        };
-        known.leaders.leader_without(record).is_some() && !is_back()
-    }
-
-    fn cause_of_loss(&self, record: &Acknowledgement) -> String {
-        self.history.cause_of_loss(record)
+        if self.history.has_commands {
+            checkers.groups.on_unseen_reset();
+        }
     }
 }

@@ -30,6 +30,8 @@ pub(super) struct ClusterHistory {
     pub deleted: BTreeMap<Arc<str>, Option<SimTime>>,
     /// The producers whose transaction is committed, and may still lack markers.
     pub committing: BTreeSet<i64>,
+    /// The `client.id` of each outside client.
+    pub client_ids: BTreeSet<Arc<str>>,
     /// Whether a step has run one of Kafka's tools, whose requests are not recorded.
     pub has_commands: bool,
 }
@@ -135,6 +137,7 @@ impl ClusterHistory {
                 (Some(partition), Some(broker)) => self.on_replica_event(entry.at, *broker, partition, event),
                 (_, id) => self.on_cluster_event(entry.at, id.copied().unwrap_or(-1), event),
             },
+            EntryKind::Traffic { client, .. } => _ = self.client_ids.insert(client.clone()),
             EntryKind::Step { verb: VerbKind::Command, .. } => self.has_commands = true,
             _ => {}
         }

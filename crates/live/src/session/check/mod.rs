@@ -25,11 +25,12 @@ use std::time::{Duration, Instant};
 
 use checkers::Checker;
 use checkers::program::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
-use checkers::program::{ClusterEvidence, Operations};
+use checkers::program::{Clue, Mistake, Operations};
 use reports::RunReport;
 use reports::ledger::{Account, Balance, Unchecked};
 use scenario::Scenario;
 use server::Cluster;
+use world::SimTime;
 
 pub use error::CheckError;
 use evidence::Evidence;
@@ -41,6 +42,8 @@ pub(super) use recording::is_internal;
 
 /// The longest wait for an election. With Kafka's defaults, one follows 9 s after a broker's last heartbeat.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
+/// The least time that records with `acks=0` get to arrive in a log.
+const ARRIVAL_TIME: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 #[derive(Clone, Debug)]
@@ -71,6 +74,7 @@ struct Check<'a> {
     scenario: &'a Scenario,
     options: &'a CheckOptions,
     is_interrupted: &'a dyn Fn() -> bool,
+    began: SimTime,
     entries: Vec<Arc<Entry>>,
     history: ClusterHistory,
     /// For each delivery: the end offsets of its input in the first round. A pipeline that keeps running never has
@@ -91,15 +95,31 @@ pub fn check(
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<CheckOutcome, CheckError> {
     recording.on_links(cluster.network());
-    let (entries, history, input_ends) = (Vec::new(), ClusterHistory::new(scenario), BTreeMap::new());
-    let mut check =
-        Check { recording, cluster, scenario, options, is_interrupted, entries, history, input_ends };
+    let mut check = Check {
+        recording,
+        cluster,
+        scenario,
+        options,
+        is_interrupted,
+        began: recording.now(),
+        entries: Vec::new(),
+        history: ClusterHistory::new(scenario),
+        input_ends: BTreeMap::new(),
+    };
     let mut round = check.run_rounds()?;
     round.problems.extend_from_slice(unmet);
     Ok(report::write(&check, round, faults))
 }
 
 impl Round {
+    /// Returns whether the logs lack records with `acks=0`, which may still be on their way.
+    fn awaits_records(&self) -> bool {
+        self.clients
+            .findings
+            .iter()
+            .any(|found| found.mistake() == Mistake::WeakAcks && found.clue == Clue::None)
+    }
+
     /// Returns whether the clients may still change the verdict on a delivery for the better.
     fn is_incomplete(&self) -> bool {
         self.deliveries.iter().any(|delivery| {
@@ -120,8 +140,10 @@ impl Check<'_> {
             self.await_elections(election_deadline)?;
             let started = Instant::now();
             let (mut round, is_consistent) = self.run_round()?;
-            let is_over = first_round.get_or_insert(started).elapsed() >= self.options.within;
-            if is_consistent && (is_over || !round.is_incomplete()) {
+            let waited = started - *first_round.get_or_insert(started);
+            let is_over = waited + started.elapsed() >= self.options.within;
+            let may_arrive = round.awaits_records() && waited < ARRIVAL_TIME.max(self.options.within);
+            if is_consistent && !may_arrive && (is_over || !round.is_incomplete()) {
                 return Ok(round);
             }
             if !is_consistent && is_over && started > election_deadline {
@@ -168,7 +190,7 @@ impl Check<'_> {
     /// Returns the verdict, and false if a leader or a topic has changed while the logs were read.
     fn run_round(&mut self) -> Result<(Round, bool), CheckError> {
         let recorded = self.history.recorded(&self.entries);
-        let mut clients = OutsideClients::new(&recorded);
+        let mut clients = OutsideClients::new(&recorded, self.scenario, self.began);
         let deliveries = &self.options.delivery;
         // Results are read before inputs, so that the input of every result is known.
         let whole = deliveries
@@ -190,9 +212,9 @@ impl Check<'_> {
         self.recording.entries(self.entries.len())?.iter().for_each(|entry| later.apply(entry));
         let is_consistent = evidence.catch_up(&later, &mut logs);
 
-        let verdict = clients.judge(&mut logs, &evidence);
-        let operations =
-            if self.options.html { clients.operations(&evidence) } else { Operations::default() };
+        evidence.report(&mut clients.checkers);
+        let verdict = clients.judge(&mut logs);
+        let operations = if self.options.html { clients.operations() } else { Operations::default() };
         clients.forget_records();
         let judge = |(index, delivery): (usize, &OutsideDelivery)| {
             if let Some(topic) =
@@ -203,10 +225,10 @@ impl Check<'_> {
                 return DeliveryVerdict { problem, ..DeliveryVerdict::default() };
             }
             let ends = self.input_ends.entry(index).or_insert_with(|| evidence.ends(&delivery.from));
-            clients.judge_delivery(delivery, &logs, &evidence, &verdict, ends)
+            clients.judge_delivery(delivery, &logs, &verdict, ends)
         };
         let deliveries: Vec<DeliveryVerdict> = deliveries.iter().enumerate().map(judge).collect();
-        let unread = touched.iter().filter_map(|topic| evidence.unread_partition(topic));
+        let unread = touched.iter().filter_map(|topic| clients.checkers.unread_partition(topic));
         let mut problems: Vec<String> =
             unread.map(|at| format!("the log of {at} could not be read, so it was not checked")).collect();
         if !recorded.has_writes() && verdict.clients.is_empty() {

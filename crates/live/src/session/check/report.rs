@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker_core::event::Event;
 use checkers::Detail;
 use checkers::program::ProgramFinding;
-use checkers::program::outside::{Clue, OutsideFinding, display_name};
+use checkers::program::outside::display_name;
 use history::film::LiveFilm;
 use history::film::document::FilmMetadata;
 use history::run::Fault;
@@ -39,7 +39,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
     check.entries.iter().for_each(|entry| timeline.add(entry));
     findings
         .iter()
-        .for_each(|found| timeline.add_finding(now, &found.finding, causes.faults_behind(&found.clue).pop()));
+        .for_each(|found| timeline.add_finding(now, found, causes.faults_behind(&found.clue).pop()));
     let (verdict, reason) = verdict(check, &round, &findings);
     let report = RunReport {
         clusters: Vec::new(),
@@ -74,7 +74,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
         timeline: timeline.entries,
         partitions: partitions(check, &round),
         coverage: Default::default(),
-        warnings: round.warnings.iter().chain(&round.clients.warnings).cloned().collect(),
+        warnings: round.warnings.clone(),
         reproduce: "highwater ctl check".to_owned(),
         schedule: Vec::new(),
         ribbon: None,
@@ -84,7 +84,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
             now,
             &round.operations,
             &check.history.past.run,
-            findings.iter().map(|found| &found.finding.violation),
+            findings.iter().map(|found| &found.violation),
         );
         let scenario = &with_clients(check.scenario, &film.processes);
         let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
@@ -97,16 +97,16 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: reports::scope::
 }
 
 /// Returns the findings, those of deliveries first. The allowed ones become warnings.
-fn take_findings(check: &Check<'_>, round: &mut Round, causes: &ClusterHistory) -> Vec<OutsideFinding> {
+fn take_findings(check: &Check<'_>, round: &mut Round, causes: &ClusterHistory) -> Vec<ProgramFinding> {
     let of_deliveries =
         round.deliveries.iter_mut().flat_map(|delivery| std::mem::take(&mut delivery.findings));
-    let mut findings: Vec<_> =
-        of_deliveries.map(|finding| OutsideFinding { finding, clue: Clue::None }).collect();
-    for mut found in std::mem::take(&mut round.clients.findings) {
-        let ProgramFinding { violation, count, .. } = &mut found.finding;
-        if let (Clue::Retried { .. }, Detail::Program { summary, .. }) = (&found.clue, &mut violation.detail)
-        {
-            let cause = causes.likely_cause(&found.clue);
+    let all: Vec<_> = of_deliveries.chain(std::mem::take(&mut round.clients.findings)).collect();
+
+    let mut findings = Vec::new();
+    for mut found in all {
+        let ProgramFinding { violation, count, clue, .. } = &mut found;
+        if let Detail::Program { summary, .. } = &mut violation.detail {
+            let cause = causes.cause(clue);
             violation.text.insert_str(summary.len(), &cause);
             summary.push_str(&cause);
         }
@@ -122,13 +122,12 @@ fn take_findings(check: &Check<'_>, round: &mut Round, causes: &ClusterHistory) 
     findings
 }
 
-fn verdict(check: &Check<'_>, round: &Round, findings: &[OutsideFinding]) -> (Verdict, Option<String>) {
+fn verdict(check: &Check<'_>, round: &Round, findings: &[ProgramFinding]) -> (Verdict, Option<String>) {
     let crash = check.cluster.status().into_iter().find_map(|node| match node.phase {
         Phase::Failed(failure @ NodeFailure::Assertion(_)) => Some(format!("{}: {failure}", node.name)),
         _ => None,
     });
-    let broken =
-        findings.iter().find(|found| found.finding.exemption.is_none()).map(|found| &found.finding.violation);
+    let broken = findings.iter().find(|found| found.exemption.is_none()).map(|found| &found.violation);
     let broken = broken.map(|violation| match &violation.detail {
         Detail::Program { summary, .. } => summary.clone(),
         _ => violation.text.clone(),
@@ -153,11 +152,11 @@ fn verdict(check: &Check<'_>, round: &Round, findings: &[OutsideFinding]) -> (Ve
 }
 
 fn violation(
-    OutsideFinding { finding, clue }: &OutsideFinding,
+    ProgramFinding { violation, exemption, count, clue }: &ProgramFinding,
     now: SimTime,
     causes: &ClusterHistory,
 ) -> ViolationReport {
-    let (ProgramFinding { violation, exemption, count }, rows) = (finding, causes.key_events(clue));
+    let rows = causes.key_events(clue);
     ViolationReport {
         cluster: None,
         name: violation.checker.name().to_owned(),

@@ -155,6 +155,17 @@ fn an_equal_record_at_the_same_offset_does_not_hide_a_loss() {
 }
 
 #[test]
+fn a_missing_record_with_acks_0_is_lost() {
+    let session = start(ClusterSpec::default(), &["orders"]);
+    let _connection = send(&session, "orders", &["unconfirmed"], 0, -1);
+    step(&session, r#"{ "expect": { "partition": "orders-0", "log_end": 1 }, "within": "60s" }"#);
+    assert_eq!(check(&session, "").counts().summary(&[]), "1 acknowledged, all present; no faults");
+
+    step(&session, r#"{ "power_off": "broker-1" }"#);
+    assert_eq!(summary(&check(&session, "")), "3 lost-write 1");
+}
+
+#[test]
 fn only_a_retry_without_idempotence_is_a_duplicate() {
     let session = start(ClusterSpec::default(), &["orders"]);
     assert_eq!(check(&session, "").verdict, Verdict::Expectation);

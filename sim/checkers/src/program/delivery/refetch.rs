@@ -56,12 +56,12 @@ impl<'a> Case<'a> {
     pub(super) fn lost_commit(&self, input: &Input<'_>, fetches: &[Act]) -> Option<Exemption> {
         let [fetch, again, ..] = *fetches else { return None };
         let commit = self.commit_between(input, fetch, again)?;
-        self.cluster.offsets_loss(&commit.group, commit.act.at.time..again.at.time)
+        self.cluster.offsets_lost_during(&commit.group, commit.act.at.time..again.at.time)
     }
 
     /// Returns why the cluster may have lost the commit `one` before `next` was sent.
     pub(crate) fn loss_between(&self, one: &Commit, next: &Commit) -> Option<Exemption> {
-        self.cluster.offsets_loss(&one.group, one.act.at.time..next.act.at.time)
+        self.cluster.offsets_lost_during(&one.group, one.act.at.time..next.act.at.time)
     }
 
     /// Returns a commit beyond an input that took effect between two of its fetches.
@@ -189,7 +189,8 @@ impl<'a> Case<'a> {
             )));
         }
 
-        if let Some(loss) = self.cluster.offsets_loss(&beyond.group, beyond.act.at.time..again.at.time) {
+        if let Some(loss) = self.cluster.offsets_lost_during(&beyond.group, beyond.act.at.time..again.at.time)
+        {
             return Some(Mistake::Cluster.because(facts).allowed_by(Some(loss)));
         }
         let transaction = beyond.transaction.map(|index| &self.journal.output.transactions[index]);

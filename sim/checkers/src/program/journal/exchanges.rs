@@ -10,9 +10,11 @@ use super::input::{self, Commit, PartitionId};
 use super::output::{self, Transaction};
 use super::traffic::{RequestId, SentFetch, Traffic};
 use super::{Act, Exchange, Journal, MAX_REPEATS, Shared, Stamp, quotation};
+use crate::groups::Call;
 use crate::program::concerns::Concern;
 use crate::program::frames::{self, Header, Request, Response};
 use crate::program::share_frames::ShareRequest;
+use crate::program::translation::Translated;
 
 /// The number of requests of one process that may wait for a response. Older ones count as unanswered.
 const MAX_OPEN_REQUESTS: usize = 4096;
@@ -143,9 +145,9 @@ impl Journal {
             }
             Request::ListOffsets(timestamps) => Awaits::ListOffsets(timestamps),
             Request::Commit { group, transactional_id, mut offsets } => {
-                let transaction = transactional_id.map(|id| self.output.open_transaction(act, &id));
+                let transaction = transactional_id.map(|id| self.output.open_transaction(shared, act, &id));
                 let indexes = self.input.on_commit(act, &group, transaction, &offsets);
-                shared.commits.on_request(&group, &offsets);
+                shared.report(Translated::CommitSent { group: group.clone(), offsets: offsets.clone() });
                 for (partition, _) in &offsets {
                     self.runs[act.run].groups.insert(partition.clone(), group.clone());
                 }
@@ -170,7 +172,7 @@ impl Journal {
                 Awaits::Other
             }
             Request::EndTxn { transactional_id, commit } => {
-                let transaction = self.output.on_end_request(act, &transactional_id, commit);
+                let transaction = self.output.on_end_request(shared, act, &transactional_id, commit);
                 Awaits::EndTxn { transaction, commit }
             }
             Request::Join { group, topics, session_timeout_ms, max_poll_interval_ms, .. } => {
@@ -245,7 +247,7 @@ impl Journal {
                 shared.effects.traffic.push(Traffic::fetched(conn, &partitions));
                 for partition in &partitions {
                     self.input.on_fetched(shared, act, &fetch, partition);
-                    self.reads.on_fetched(&shared.names, exchange, fetch.read_committed, partition);
+                    self.reads.on_fetched(shared, exchange, fetch.read_committed, partition);
                     if let Some(offsets) = partition.offsets() {
                         shared
                             .effects
@@ -263,9 +265,14 @@ impl Journal {
             (Awaits::ListOffsets(timestamps), Response::ListOffsets(offsets)) => {
                 self.input.on_listed(act, &timestamps, &offsets);
             }
-            (Awaits::Commit { indexes, group, offsets }, Response::Commit(errors)) => {
+            (Awaits::Commit { indexes, group, mut offsets }, Response::Commit(errors)) => {
                 self.input.on_committed(act, &indexes, &errors);
-                shared.commits.on_response(&self.runs[act.run].process, exchange, &group, &offsets, &errors);
+                offsets.retain(|(sent, _)| errors.iter().any(|(at, error)| at == sent && error.is_none()));
+                shared.report(Translated::Committed {
+                    call: self.call(exchange),
+                    group: group.clone(),
+                    offsets,
+                });
                 shared
                     .effects
                     .traffic
@@ -279,7 +286,12 @@ impl Journal {
             }
             (awaits, Response::OffsetFetch(offsets)) => {
                 if let Awaits::OffsetFetch(group) = awaits {
-                    shared.commits.on_fetched(&self.runs[act.run].process, exchange, &group, &offsets);
+                    let call = self.call(exchange);
+                    shared.report(Translated::Returned {
+                        call,
+                        group: group.clone(),
+                        offsets: offsets.clone(),
+                    });
                     for (partition, _) in &offsets {
                         self.runs[act.run].groups.entry(partition.clone()).or_insert_with(|| group.clone());
                     }
@@ -303,6 +315,11 @@ impl Journal {
             }
             _ => {}
         }
+    }
+
+    fn call(&self, Exchange { sent, answered, broker, conn }: Exchange) -> Call {
+        let client = self.runs[answered.run].process.clone();
+        Call { client, connection: (answered.run, conn), broker, sent, answered: answered.at }
     }
 
     /// Handles an offset from OffsetFetch. It proves that a commit has taken effect whose response was lost.

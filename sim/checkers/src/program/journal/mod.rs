@@ -27,7 +27,6 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, TopicPartition};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
-use super::commits::Commits;
 use super::contents::Contents;
 use super::dependencies::Incidents;
 use super::frames::Decoder;
@@ -35,15 +34,15 @@ use super::http::Http;
 use super::last_values::LastValues;
 use super::names::MessageNames;
 use super::needs::Needs;
-use crate::history::Message;
-use crate::transactions::Fate;
+use super::translation::Translated;
+pub use crate::evidence::clock::Stamp;
 use exchanges::OpenRequest;
 use external::External;
 pub use fencing::{ExclusiveId, Fencing, SharedId};
 pub use input::{Arrival, Commit, Fetched, Input, Jump, JumpReason, PartitionId};
 pub use last_requests::{LastRequest, LastRequests, RequestEnd};
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
-pub use reads::{Read, ReadRecord, Reads};
+pub use reads::{Read, Reads};
 pub use requests::{HttpRequest, Reply, Requests};
 pub use share::ShareRecord;
 pub use tally::Tally;
@@ -53,19 +52,6 @@ use traffic::Traffic;
 const MAX_REPEATS: usize = 8;
 /// The length of a quotation from a program's output, in characters.
 const MAX_QUOTED_CHARS: usize = 160;
-
-/// The time of an event. Unlike times, stamps also order simultaneous events.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Stamp {
-    order: u64,
-    pub time: SimTime,
-}
-
-impl Stamp {
-    pub fn millis(self) -> u64 {
-        self.time.0 / 1_000_000
-    }
-}
 
 /// An index into [`Journal::runs`].
 pub type RunId = usize;
@@ -181,40 +167,9 @@ pub struct Effects {
     pub committed: u64,
     pub aborted: u64,
     pub error: Option<ErrorCode>,
-    pub writes: Vec<Write>,
-    /// The batches that `acked` counts.
-    pub acks: Vec<(TopicPartition, crate::ledger::Ack)>,
-    pub refusals: Vec<Refusal>,
-    /// Each with a key that tells its transaction from those of all programs.
-    pub transactions: Vec<(usize, TransactionEvent)>,
+    pub events: Vec<Translated>,
     pub reads: Vec<GroupRead>,
     pub traffic: Vec<Traffic>,
-}
-
-/// What a simulated client would report about its transaction. One without an acknowledged batch has no events.
-#[derive(Clone, Debug)]
-pub enum TransactionEvent {
-    Began {
-        transactional_id: String,
-        /// Among the transactions of its program.
-        number: u64,
-        at: SimTime,
-    },
-    BatchAcked {
-        partition: TopicPartition,
-        ack: crate::ledger::Ack,
-        /// The start of an earlier transaction with the same epoch, whose EndTxn got no response.
-        unanswered_end: Option<SimTime>,
-    },
-    Ended(Fate),
-}
-
-/// A retry of an idempotent producer that got OUT_OF_ORDER_SEQUENCE_NUMBER.
-#[derive(Clone, Debug)]
-pub struct Refusal {
-    pub partition: TopicPartition,
-    pub producer_id: i64,
-    pub first_sent: SimTime,
 }
 
 /// Offsets that a program has fetched for a group. An empty range is the position in a request.
@@ -225,15 +180,6 @@ pub struct GroupRead {
     pub offsets: Range<i64>,
 }
 
-/// A batch that a program has sent.
-#[derive(Clone, Debug)]
-pub struct Write {
-    pub topic: Arc<str>,
-    pub is_transactional: bool,
-    /// The messages that its records name.
-    pub names: Vec<Message>,
-}
-
 /// The state that all journals share.
 #[derive(Clone, Debug)]
 pub struct Shared {
@@ -242,7 +188,6 @@ pub struct Shared {
     pub names: MessageNames,
     pub decoder: Decoder,
     pub decoding: super::decoding::Decoding,
-    pub commits: Commits,
     pub http: Http,
     /// The topics of the programs without inputs.
     pub stated_topics: BTreeSet<String>,
@@ -252,35 +197,40 @@ pub struct Shared {
     pub contents: Contents,
     /// The stamp of the current event.
     pub now: Stamp,
-    /// The number of transactions that have had a [`TransactionEvent::Began`].
-    reported_transactions: usize,
+    /// The number of transactions of all programs.
+    transactions: usize,
+    /// Records with `acks=0` that were sent from this time on may not have arrived when the logs were read.
+    pub in_flight_from: SimTime,
     effects: Effects,
 }
 
 impl Shared {
     pub fn new(names: MessageNames) -> Shared {
-        let (decoder, commits) = (Decoder::default(), Commits::default());
         Shared {
             secrets: Secrets::default(),
             names,
-            decoder,
+            decoder: Decoder::default(),
             decoding: Default::default(),
-            commits,
             http: Http::default(),
             stated_topics: BTreeSet::new(),
             incidents: Incidents::default(),
             acked_values: LastValues::default(),
             contents: Contents::default(),
             now: Stamp::default(),
-            reported_transactions: 0,
+            transactions: 0,
+            in_flight_from: SimTime::END,
             effects: Effects::default(),
         }
     }
 
     /// Begins the next event.
     pub fn tick(&mut self, time: SimTime) -> Stamp {
-        self.now = Stamp { order: self.now.order + 1, time };
+        self.now = self.now.next(time);
         self.now
+    }
+
+    fn report(&mut self, event: Translated) {
+        self.effects.events.push(event);
     }
 }
 

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use client::{Receipt, WholeRecord};
+use client::event::TransactionEnd;
+use client::{ClientEvent, Receipt, SubmittedMessage, WholeRecord};
 use scenario::program::{Delivery, Sink};
 use wire::batch::Batch;
 use wire::sans_io::{ConnId, Nanos};
@@ -13,16 +14,14 @@ use wire::{ErrorCode, TopicPartition};
 use world::SimTime;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{
-    Act, Answer, MAX_REPEATS, Refusal, RunId, Shared, Stamp, Tally, TransactionEvent, Write, quotation,
-};
-use crate::history::Message;
+use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Tally, quotation};
+use crate::history::{Content, Message};
 use crate::ledger::Ack;
 use crate::program::contents;
 use crate::program::frames::{ProducedBatch, whole_records};
 use crate::program::mentions::ResultId;
 use crate::program::names::fields;
-use crate::transactions::Fate;
+use crate::program::translation::Translated;
 
 /// The beginning of a line with which a producer states that it considers a message sent.
 const STATEMENT: &str = "highwater: sent ";
@@ -178,8 +177,8 @@ pub struct Transaction {
     is_open: bool,
     /// Whether the transactional id was initialized again, which ends the transaction.
     superseded: bool,
-    /// The key of its [`TransactionEvent`]s, once it has had one.
-    event_key: Option<usize>,
+    /// Tells it from the transactions of all programs.
+    key: usize,
     pub commit_requested: bool,
     pub abort_requested: Option<Stamp>,
     /// The number of EndTxn requests that got no response.
@@ -279,7 +278,7 @@ impl Output {
         let count = records.len() as u64;
         let values = shared.acked_values.is_tracked(&partition.topic).then(|| whole_records(&batch));
         let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
-        let transaction = id.map(|id| self.open_transaction(act, id));
+        let transaction = id.map(|id| self.open_transaction(shared, act, id));
         let seed =
             xxh3_64_with_seed(partition.topic.as_bytes(), u64::from(partition.partition.cast_unsigned()));
         let content = records
@@ -292,7 +291,7 @@ impl Output {
         ));
         let names = records.iter().flat_map(|record| record.names.iter().copied()).collect();
         let topic = partition.topic.clone();
-        shared.effects.writes.push(Write { topic, is_transactional: transaction.is_some(), names });
+        shared.report(Translated::Sent { topic, is_transactional: transaction.is_some(), names });
         let Produce { broker, conn, restamps, acks, .. } = *request;
         let (answer, abandoned) = (Answer::None, None);
         let attempt = Attempt {
@@ -330,6 +329,9 @@ impl Output {
         }
         self.unconfirmed_values.extend(values.map(|values| (index, values)));
         self.has_weak_acks |= acks != -1;
+        if acks == 0 {
+            self.report_ack(shared, index);
+        }
         self.confirm(shared, index);
         index
     }
@@ -397,44 +399,60 @@ impl Output {
             if error.is_error() && error != ErrorCode::DUPLICATE_SEQUENCE_NUMBER {
                 self.attempts[index].answer = Answer::Error { at, error };
                 shared.effects.error = Some(error);
-                shared.effects.refusals.extend(self.refusal(&self.attempts[index]));
+                shared.effects.events.extend(self.refusal(&self.attempts[index]));
                 continue;
             }
             self.attempts[index].answer =
                 Answer::Acked { at, offset: if error.is_none() { *offset } else { -1 } };
-            self.report_transactional_batch(shared, index);
+            self.report_ack(shared, index);
             self.confirm(shared, index);
         }
     }
 
-    fn report_transactional_batch(&mut self, shared: &mut Shared, index: usize) {
+    /// Reports a batch that was acknowledged, or sent with `acks=0`.
+    fn report_ack(&self, shared: &mut Shared, index: usize) {
         let attempt = &self.attempts[index];
-        // After a reused sequence number, the offset may be that of another batch.
-        let Some(number) = attempt.transaction.filter(|_| attempt.same_sequence.is_none()) else { return };
-        let (partition, ack) = (attempt.partition.clone(), attempt.ack());
-        let unanswered_end = self.unanswered_end_before(number).map(|earlier| earlier.began.at.time);
+        let partition = attempt.partition.clone();
+        let mut ack = attempt.ack();
 
-        let transaction = &mut self.transactions[number];
-        if transaction.outcome.is_some() {
-            return;
+        // After a reused sequence number, the offset may be that of another batch.
+        let has_own_offset = ack.base_offset >= 0 && attempt.same_sequence.is_none();
+        if has_own_offset {
+            let content = |record: &SentRecord| Content {
+                fingerprint: record.fingerprint,
+                create_time: record.create_time.filter(|_| !attempt.may_have_earlier_time()),
+            };
+            let contents = attempt.records.iter().map(content).collect();
+            shared.report(Translated::Placed { partition: partition.clone(), ack, contents });
         }
-        let key = *transaction.event_key.get_or_insert_with(|| {
-            shared.reported_transactions += 1;
-            let (transactional_id, at) = (transaction.id.clone(), transaction.began.at.time);
-            let began = TransactionEvent::Began { transactional_id, number: number as u64, at };
-            shared.effects.transactions.push((shared.reported_transactions, began));
-            shared.reported_transactions
-        });
-        shared
-            .effects
-            .transactions
-            .push((key, TransactionEvent::BatchAcked { partition, ack, unanswered_end }));
+
+        // The response to a batch can arrive after that to its transaction's end.
+        let transaction = match attempt.transaction.map(|index| &self.transactions[index]) {
+            Some(Transaction { outcome: Some(false), .. }) => return,
+            Some(Transaction { outcome: None, key, .. }) => Some(*key),
+            Some(Transaction { outcome: Some(true), .. }) | None => None,
+        };
+        ack.receipt.is_transactional = transaction.is_some();
+        let earlier = attempt.transaction.and_then(|index| self.unanswered_end_before(index));
+        if let Some((transaction, earlier)) = transaction.zip(earlier) {
+            shared.report(Translated::FollowsUnansweredEnd { transaction, began: earlier.began.at.time });
+        }
+
+        let numbers = 0..attempt.records.len() as u64;
+        let records = numbers.map(|number| SubmittedMessage { number, at: ack.receipt.sent }).collect();
+        let event = ClientEvent::BatchAcked {
+            partition,
+            base_offset: ack.base_offset,
+            receipt: ack.receipt,
+            records,
+        };
+        shared.report(Translated::Client { transaction, has_own_offset, event });
     }
 
-    fn refusal(&self, attempt: &Attempt) -> Option<Refusal> {
+    fn refusal(&self, attempt: &Attempt) -> Option<Translated> {
         attempt.refused_as_out_of_order().filter(|_| attempt.is_resent)?;
         let (producer_id, ..) = attempt.sequence?;
-        Some(Refusal {
+        Some(Translated::Refused {
             partition: attempt.partition.clone(),
             producer_id,
             first_sent: self.first_sent(attempt),
@@ -465,7 +483,6 @@ impl Output {
             return;
         }
         shared.effects.acked += attempt.records.len() as u64;
-        shared.effects.acks.push((attempt.partition.clone(), attempt.ack()));
         if shared.names.ids().is_some() {
             return;
         }
@@ -501,12 +518,21 @@ impl Output {
     }
 
     /// Returns the open transaction of a transactional id, and begins one if there is none.
-    pub(super) fn open_transaction(&mut self, act: Act, id: &str) -> usize {
+    pub(super) fn open_transaction(&mut self, shared: &mut Shared, act: Act, id: &str) -> usize {
         let (timeout, latest) = self.producers.entry((act.run, id.to_owned())).or_insert((Nanos::ZERO, None));
         if let Some(open) = latest.filter(|latest| self.transactions[*latest].is_open) {
             return open;
         }
         *latest = Some(self.transactions.len());
+
+        let key = shared.transactions;
+        shared.transactions += 1;
+        let number = self.transactions.len() as u64;
+        shared.report(Translated::of_transaction(
+            key,
+            ClientEvent::TransactionBegan { transactional_id: id.into(), number },
+        ));
+
         self.transactions.push(Transaction {
             began: act,
             timeout: *timeout,
@@ -515,7 +541,7 @@ impl Output {
             attempts: Vec::new(),
             is_open: true,
             superseded: false,
-            event_key: None,
+            key,
             commit_requested: false,
             abort_requested: None,
             unanswered_ends: 0,
@@ -527,13 +553,13 @@ impl Output {
     }
 
     /// Returns the transaction that an EndTxn request is for. It is new if none of its records has left the client.
-    pub(super) fn on_end_request(&mut self, act: Act, id: &str, commit: bool) -> usize {
+    pub(super) fn on_end_request(&mut self, shared: &mut Shared, act: Act, id: &str, commit: bool) -> usize {
         let latest = self.producers.get(&(act.run, id.to_owned())).and_then(|(_, latest)| *latest);
         let is_retried = |latest: &usize| {
             let latest = &self.transactions[*latest];
             latest.outcome.is_none() && !latest.superseded
         };
-        let index = latest.filter(is_retried).unwrap_or_else(|| self.open_transaction(act, id));
+        let index = latest.filter(is_retried).unwrap_or_else(|| self.open_transaction(shared, act, id));
         let transaction = &mut self.transactions[index];
         transaction.is_open = false;
         transaction.unanswered_ends = transaction.unanswered_ends.saturating_add(1);
@@ -586,15 +612,22 @@ impl Output {
         (transaction.outcome, transaction.decided) = (Some(committed), Some(shared.now));
         shared.effects.committed += u64::from(committed);
         shared.effects.aborted += u64::from(!committed);
-        if let Some(key) = transaction.event_key {
-            let fate = match committed {
-                true => Fate::Committed,
-                // The commit may have taken effect, and the abort have ended an empty transaction after it.
-                false if transaction.commit_requested => Fate::Open,
-                false => Fate::Aborted,
-            };
-            shared.effects.transactions.push((key, TransactionEvent::Ended(fate)));
-        }
+
+        let end = match committed {
+            true => TransactionEnd::Committed,
+            // The commit may have taken effect, and the abort have ended an empty transaction after it.
+            false if transaction.commit_requested => TransactionEnd::Indefinite,
+            false => TransactionEnd::Aborted,
+        };
+        let event = ClientEvent::TransactionEnded {
+            transactional_id: transaction.id.as_str().into(),
+            number: index as u64,
+            end,
+            messages: Vec::new(),
+            offsets: Vec::new(),
+        };
+        shared.report(Translated::of_transaction(transaction.key, event));
+
         for attempt in std::mem::take(&mut transaction.attempts) {
             self.confirm(shared, attempt);
         }

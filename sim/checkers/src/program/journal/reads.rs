@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use wire::TopicPartition;
 
-use super::{Exchange, fingerprint};
-use crate::history::Message;
+use super::{Exchange, Shared, fingerprint};
+use crate::history::{Content, Message};
 use crate::program::frames::{FetchedPartition, whole_records};
-use crate::program::names::MessageNames;
+use crate::program::translation::Translated;
 
 #[derive(Clone, Debug, Default)]
 pub struct Reads {
@@ -30,7 +30,6 @@ pub struct Reads {
 pub struct Read {
     pub exchange: Exchange,
     pub partition: TopicPartition,
-    pub read_committed: bool,
     /// Not empty.
     pub records: Vec<ReadRecord>,
 }
@@ -40,7 +39,6 @@ pub struct ReadRecord {
     pub offset: i64,
     pub fingerprint: u64,
     pub create_time: Option<i64>,
-    pub is_transactional: bool,
     /// The message that the record is, if it is exactly one.
     pub name: Option<Message>,
 }
@@ -59,7 +57,7 @@ impl Reads {
 
     pub(super) fn on_fetched(
         &mut self,
-        names: &MessageNames,
+        shared: &mut Shared,
         exchange: Exchange,
         read_committed: bool,
         data: &FetchedPartition,
@@ -69,20 +67,28 @@ impl Reads {
         }
         let (known, mut continues) = (self.known.entry(data.partition.clone()).or_default(), false);
         for batch in data.visible_batches(read_committed) {
+            let mut records = Vec::new();
             for record in whole_records(&batch) {
                 let (offset, fingerprint) = (record.offset, fingerprint(&record));
                 let is_new = known.insert((offset, fingerprint, read_committed));
                 if is_new && !continues {
                     let partition = data.partition.clone();
-                    self.all.push(Read { exchange, partition, read_committed, records: Vec::new() });
+                    self.all.push(Read { exchange, partition, records: Vec::new() });
                 }
                 continues = is_new;
                 let Some(read) = self.all.last_mut().filter(|_| is_new) else { continue };
-                let name = if let [name] = names.in_input(&record)[..] { Some(name) } else { None };
-                let (create_time, is_transactional) = (record.create_time, batch.header.is_transactional());
+                let name = if let [name] = shared.names.in_input(&record)[..] { Some(name) } else { None };
+                let create_time = record.create_time;
                 self.create_times.insert(create_time.unwrap_or(batch.header.max_timestamp));
-                read.records.push(ReadRecord { offset, fingerprint, create_time, is_transactional, name });
+                read.records.push(ReadRecord { offset, fingerprint, create_time, name });
+                records.push((offset, Content { fingerprint, create_time }));
             }
+
+            let header = batch.header;
+            let transaction =
+                header.is_transactional().then_some((header.partition_leader_epoch, read_committed));
+            let partition = data.partition.clone();
+            shared.report(Translated::Fetched { partition, broker: exchange.broker, transaction, records });
         }
     }
 }

@@ -111,7 +111,7 @@ impl Journal {
         }
 
         for partition in response.partitions.iter().filter(|it| it.data.error.is_none()) {
-            self.reads.on_fetched(&shared.names, exchange, false, &partition.data);
+            self.reads.on_fetched(shared, exchange, false, &partition.data);
             self.on_acquired(shared, act, partition);
         }
     }

@@ -5,7 +5,6 @@
 //! The input `shop-N` is at offset N of `orders-0`, and all inputs have one key.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 
 use broker_core::event::PartitionState;
@@ -20,15 +19,14 @@ use wire::sans_io::{ConnId, Nanos};
 use wire::{Compression, ErrorCode, Rope, TopicPartition, Uuid};
 use world::{ProcEvent, ProcId, ProgramEvent, SimEventKind, SimTime};
 
-use crate::ExemptionKind;
-use crate::evidence::Exemption;
+use crate::evidence::real_nodes::ReadLog;
+use crate::evidence::settings::Settings;
 use crate::handling::DependencyFault;
 use crate::history::FinalRead;
 use crate::ledger::{Writer, WriterKind};
-use crate::program::{
-    AckedRecord, ClusterEvidence, DownBroker, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait,
-};
+use crate::program::{DownBroker, Ending, GroupRead, ProgramVerdict, Programs, Situation, Wait};
 use crate::suite::{Checkers, LogState, Settlement};
+use crate::{Checker, Detail, ExemptionKind, Observation};
 
 const STEP: Nanos = Nanos::from_millis(100);
 const PROCESSES: [&str; 3] = ["billing", "billing.2", "db"];
@@ -78,8 +76,6 @@ pub struct Lab {
     /// The offset at which the final read finds another input than the one that was fetched.
     replaced_input: Option<i64>,
     broker: i32,
-    /// The times at which the cluster lost all committed offsets, in a way that Kafka allows.
-    offset_losses: Vec<SimTime>,
     /// The sequence number of the next batch, if it is not its offset.
     sequence: Option<i32>,
     /// The name in the ApiVersions request before each Produce request.
@@ -96,10 +92,16 @@ fn record(offset: i64, value: &str) -> WholeRecord {
 }
 
 fn checkers() -> Checkers {
-    let text = r#"{ "title": "Test", "cluster": { "brokers": 2 }, "steps": [{ "wait": "1s" }] }"#;
+    let text = r#"{
+        "cluster": { "brokers": 2, "config": { "unclean.leader.election.enable": true } },
+        "topics": [{ "name": "orders" }],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "1/s" } } },
+        "steps": [{ "wait": "1s" }]
+    }"#;
     let file = scenario::parse("test.json".as_ref(), text.to_owned()).unwrap();
-    let mut checkers = Checkers::new(&file.variant(None).unwrap());
-    checkers.set_real_nodes();
+    let scenario = file.variant(None).unwrap();
+    let mut checkers = Checkers::of_recording(&scenario);
+    checkers.settings = Settings::from_scenario(&scenario);
     for (index, name) in (0..).zip(PROCESSES) {
         let writer = Writer { process: name.into(), client: name.into(), kind: WriterKind::Program };
         checkers.ledger.register(ProcId(index), writer);
@@ -144,7 +146,6 @@ impl Lab {
             aborted_input: None,
             replaced_input: None,
             broker: 1,
-            offset_losses: Vec::new(),
             sequence: None,
             library: None,
             log: Vec::new(),
@@ -183,7 +184,7 @@ impl Lab {
             ["abort-input", offset] => self.aborted_input = Some(number(offset)),
             ["replace-input", offset] => self.replaced_input = Some(number(offset)),
             ["broker", id] => self.broker = number(id) as i32,
-            ["lose-offsets"] => self.offset_losses.push(self.now),
+            ["lose-offsets"] => self.checkers.lose_committed_offsets(self.now),
             ["sequence", first] => self.sequence = Some(number(first) as i32),
             ["library", name] => self.library = Some(name.to_owned()),
             ["wait", seconds] => self.now = self.now + Nanos::from_secs(number(seconds) as u64),
@@ -282,11 +283,13 @@ impl Lab {
         self.settings.contains(setting)
     }
 
-    fn emit(&mut self, event: SimEventKind) {
-        let mut effects =
+    pub fn emit(&mut self, event: SimEventKind) {
+        let effects =
             self.programs.on_event(usize::from(&*self.process == "db"), &self.process, self.now, &event);
         let writer = ProcId(PROCESSES.iter().position(|name| **name == *self.process).unwrap() as u32);
-        self.checkers.on_program_writes(writer, &mut effects);
+        for translated in effects.events {
+            translated.report(&mut self.checkers, writer, &self.process, self.now);
+        }
         self.reads.extend(effects.reads);
         self.events.push(event);
     }
@@ -670,18 +673,27 @@ impl Lab {
                 .on_final_record(&TopicPartition::new(&*self.topics[record.offset as usize], 0), record);
         }
         self.close_ledger();
-        self.checkers.judge_programs(&self.programs, &self)
+        self.programs.judge(&self.checkers)
     }
 
     fn close_ledger(&mut self) {
-        let mut settlement = Settlement::default();
-        for at in Vec::from_iter(self.checkers.ledger_partitions().map(|(at, ..)| at)) {
-            let partition = self.checkers.partition_of(at);
-            let read = self.final_read(&partition).unwrap();
-            self.checkers.set_final_contents(&partition.topic, partition.partition, &[], read);
-            settlement.logs.insert(at, LogState::Led(None));
+        let topics =
+            BTreeSet::from_iter(self.topics.iter().map(String::as_str).chain(["orders", "invoices"]));
+        for topic in topics {
+            let partition = TopicPartition::new(topic, 0);
+            let is_input = topic == "orders";
 
-            if self.has("unclean") {
+            let start = i64::from(!is_input && self.has("retention"));
+            let end = if is_input { self.inputs } else { self.log.len() as i64 };
+            let cleaned = if topic == "invoices" && self.has("compacted") { end } else { 0 };
+            let read = FinalRead { start, end, complete: !self.has("unreadable") };
+            self.checkers.on_log_read(
+                &partition,
+                read,
+                ReadLog { observed: 0..i64::MAX, cleaned, ..ReadLog::default() },
+            );
+
+            if self.has(if is_input { "unclean-input" } else { "unclean" }) {
                 let led_by = |leader| PartitionState {
                     leader,
                     leader_epoch: leader,
@@ -693,61 +705,16 @@ impl Lab {
                 };
                 self.checkers.on_partition_change(self.now, &partition, Some(&led_by(1)), &led_by(2));
             }
+            if self.has("forgotten") {
+                let batch = Observation::new(Checker::ContiguousSequences, String::new())
+                    .with(Detail::Batch { broker: 1, producer_id: 7, previous: 0 });
+                let exemption = ExemptionKind::UncleanElection.because(String::new());
+                self.checkers.add_finding(self.now, batch.on_partition(topic, 0), Some(exemption));
+            }
         }
-        let writes = self.programs.writes(self);
-        self.checkers.settle(&settlement, Some(&writes));
-    }
-}
 
-impl ClusterEvidence for Lab {
-    fn format_time(&self, time: SimTime) -> String {
-        format!("{:.1} s", time.0 as f64 / 1e9)
-    }
-
-    fn output_delay(&self) -> Nanos {
-        Nanos::ZERO
-    }
-
-    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
-        let is_input = &*partition.topic == "orders";
-        let end = if is_input { self.inputs } else { self.log.len() as i64 };
-        Some(FinalRead { start: i64::from(!is_input && self.has("retention")), end, complete: true })
-    }
-
-    fn unread_partition(&self, topic: &str) -> Option<TopicPartition> {
-        self.has("unreadable").then(|| TopicPartition::new(topic, 0))
-    }
-
-    fn may_compact(&self, topic: &str) -> bool {
-        topic == "invoices" && self.has("compacted")
-    }
-
-    fn has_simulated_writer(&self, topic: &str) -> bool {
-        topic == "orders"
-    }
-
-    fn loss(&self, partition: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
-        let is_lost = self.has(if &*partition.topic == "orders" { "unclean-input" } else { "unclean" });
-        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
-    }
-
-    fn lost_write(
-        &self,
-        partition: &TopicPartition,
-        record: AckedRecord<'_>,
-        sent: SimTime,
-    ) -> Option<Exemption> {
-        let is_weak = record.acks == 1 && !self.has("committed");
-        let weak_acks = is_weak.then(|| ExemptionKind::AcksOne.because(String::new()));
-        self.loss(partition, record.offset, sent).or(weak_acks)
-    }
-
-    fn offsets_loss(&self, _: &str, span: Range<SimTime>) -> Option<Exemption> {
-        let is_lost = self.has("unclean") || self.offset_losses.iter().any(|at| span.contains(at));
-        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
-    }
-
-    fn forgotten_producer(&self, _: &TopicPartition, _: i64) -> Option<Exemption> {
-        self.has("forgotten").then(|| ExemptionKind::UncleanElection.because(String::new()))
+        let writes = self.programs.writes(&mut self.checkers);
+        let logs = self.checkers.ledger_partitions().map(|(at, ..)| (at, LogState::Led(None))).collect();
+        self.checkers.settle(&Settlement { logs, ..Settlement::default() }, Some(&writes));
     }
 }

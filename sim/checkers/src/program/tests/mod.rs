@@ -91,28 +91,28 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; send 0; commit 2 unanswered; kill; start; resume 2; fetch 2 2",
         "missing-result",
         Mistake::CommitBeforeResult,
-        "shop-1 was never processed. billing committed offset 2 of orders-0 at 0.3 s, and was killed at 0.4 s before it had produced a result.",
+        "shop-1 was never processed. billing committed offset 2 of orders-0 at 0.300 s, and was killed at 0.400 s before it had produced a result.",
     ),
     (
         "stdout",
         "fetch 0 2; print shop-0; commit 2; exit 1",
         "missing-result",
         Mistake::CommitBeforeResult,
-        "exited with code 1 at 0.4 s before it had printed a result.",
+        "exited with code 1 at 0.400 s before it had printed a result.",
     ),
     (
         "",
         "fetch 0 2; send 0 INVALID_RECORD; send 1; commit 2",
         "missing-result",
         Mistake::FailureIgnored,
-        "received INVALID_RECORD from broker-1 at 0.2 s, and did not send it again. It committed offset 2 of orders-0 at 0.4 s.",
+        "received INVALID_RECORD from broker-1 at 0.200 s, and did not send it again. It committed offset 2 of orders-0 at 0.400 s.",
     ),
     (
         "",
         "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; term; commit 2; exit 0",
         "missing-result",
         Mistake::ExitWithoutFlush,
-        "committed offset 2 of orders-0 at 0.5 s, before the record was acknowledged, and exited at 0.6 s.",
+        "committed offset 2 of orders-0 at 0.500 s, before the record was acknowledged, and exited at 0.600 s.",
     ),
     (
         "",
@@ -126,21 +126,21 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "set transactional; fetch 0 2; send 0; end abort; send 1; offsets 2; end commit",
         "missing-result",
         Mistake::AbortWithoutRewind,
-        "aborted the transaction that had it at 0.4 s. It did not fetch that offset again",
+        "aborted the transaction that had it at 0.400 s. It did not fetch that offset again",
     ),
     (
         "",
         "set transactional; fetch 0 2; end abort; send 1; offsets 2; end commit",
         "missing-result",
         Mistake::AbortWithoutRewind,
-        "aborted a transaction at 0.3 s.",
+        "aborted a transaction at 0.300 s.",
     ),
     (
         "",
         "set transactional; fetch 0 2; send 0; send 1; commit 2; kill",
         "missing-result",
         Mistake::OffsetsOutsideTransaction,
-        "which was not committed. It committed offset 2 of orders-0 at 0.5 s, outside any transaction.",
+        "which was not committed. It committed offset 2 of orders-0 at 0.500 s, outside any transaction.",
     ),
     (
         "",
@@ -151,7 +151,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
     ),
     (
         "",
-        "set acks=1 committed; fetch 0 2; send 0 gone; send 1; commit 2",
+        "fetch 0 2; send 0 gone; send 1; commit 2",
         "missing-result",
         Mistake::Cluster,
         "The cluster has lost it, not billing.",
@@ -182,14 +182,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "resume -1; latest 1; fetch 1 2; send 1",
         "missing-result",
         Mistake::StartedAtLatest,
-        "found no committed offset, asked for the end of the partition, and began to fetch at offset 1 at 0.3 s.",
+        "found no committed offset, asked for the end of the partition, and began to fetch at offset 1 at 0.300 s.",
     ),
     (
         "",
         "fetch 0 2; send 1; commit 2",
         "missing-result",
         Mistake::Unknown,
-        "billing fetched it at 0.1 s, at offset 0, and committed offset 2 of orders-0 at 0.3 s without having produced a result.",
+        "billing fetched it at 0.100 s, at offset 0, and committed offset 2 of orders-0 at 0.300 s without having produced a result.",
     ),
     (
         "",
@@ -203,35 +203,35 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; print shop-0; kill; start; fetch 0 2; print shop-0; print shop-1",
         "duplicate-result",
         Mistake::Redelivery,
-        "It was killed at 0.3 s before it had committed beyond offset 0. billing fetched the input again at 0.5 s.",
+        "It was killed at 0.300 s before it had committed beyond offset 0. billing fetched the input again at 0.500 s.",
     ),
     (
         "most",
         "fetch 0 2; send 0; commit 1 REBALANCE_IN_PROGRESS; fetch 0 2; send 0; send 1",
         "duplicate-result",
         Mistake::Redelivery,
-        "Its commit of offset 1 failed with REBALANCE_IN_PROGRESS at 0.3 s.",
+        "Its commit of offset 1 failed with REBALANCE_IN_PROGRESS at 0.300 s.",
     ),
     (
         "exactly",
         "fetch 0 1; send 0; commit 0; fetch 1 2; send 1; commit 1; kill; start; resume 1; fetch 1 2; send 1; commit 1",
         "duplicate-result",
         Mistake::CommitOneShort,
-        "committed offset 1 of orders-0 at 0.6 s, which is the offset of the input itself",
+        "committed offset 1 of orders-0 at 0.600 s, which is the offset of the input itself",
     ),
     (
         "exactly",
         "join; fetch 0 2; 2:start; 2:join; 2:fetch 0 2; 2:send 0; send 0; 2:send 1",
         "duplicate-result",
         Mistake::FormerOwner,
-        "produced a result at 0.7 s, although orders-0 had been assigned to billing.2 at 0.4 s.",
+        "produced a result at 0.700 s, although orders-0 had been assigned to billing.2 at 0.400 s.",
     ),
     (
         "exactly",
         "join; fetch 0 2; join; fetch 0 2; send 0; send 1; send 0",
         "duplicate-result",
         Mistake::FormerOwner,
-        "In between, at 0.3 s, a rebalance assigned orders-0 anew.",
+        "In between, at 0.300 s, a rebalance assigned orders-0 anew.",
     ),
     (
         "exactly",
@@ -245,14 +245,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "set transactional; fetch 0 2; send 0; end commit; kill; start; fetch 0 2; send 0; send 1; end commit; commit 2",
         "duplicate-result",
         Mistake::OffsetsOutsideTransaction,
-        "in a transaction that had no offset of orders-0. It was killed at 0.5 s",
+        "in a transaction that had no offset of orders-0. It was killed at 0.500 s",
     ),
     (
         "exactly",
         "set transactional; fetch 0 2; send 0; offsets 1; end unanswered; end abort; fetch 0 2; send 0; send 1; offsets 2; end commit",
         "duplicate-result",
         Mistake::AssumedAbort,
-        "committed offset 1 of orders-0 at 0.5 s, in a transaction for which an EndTxn request got no response, and yet",
+        "committed offset 1 of orders-0 at 0.500 s, in a transaction for which an EndTxn request got no response, and yet",
     ),
     (
         "exactly",
@@ -266,7 +266,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "set not-idempotent; fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 0 written; send 0; send 1",
         "duplicate-result",
         Mistake::RetryWithoutIdempotence,
-        "sent the record at 0.4 s, received no response, and sent it again at 0.5 s, without idempotence.",
+        "sent the record at 0.400 s, received no response, and sent it again at 0.500 s, without idempotence.",
     ),
     (
         "exactly",
@@ -280,7 +280,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; send 0; send 0; send 1",
         "duplicate-result",
         Mistake::Unknown,
-        "billing had fetched it once, at 0.1 s.",
+        "billing had fetched it once, at 0.100 s.",
     ),
     (
         "ordered",
@@ -294,7 +294,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; print shop-1; print shop-0",
         "reordered-result",
         Mistake::Unknown,
-        "printed the other at 0.2 s.",
+        "printed the other at 0.200 s.",
     ),
     (
         "",
@@ -315,7 +315,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 1; send 0; exit 0",
         "no-progress",
         Mistake::Exited,
-        "billing exited at 0.3 s, and was not started again.",
+        "billing exited at 0.300 s, and was not started again.",
     ),
     (
         "only=-1$",
@@ -337,14 +337,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 1; commit 1; send 0",
         "no-progress",
         Mistake::Unknown,
-        "It never fetched shop-1. The last request of billing for orders-0, Fetch to broker-1 at 0.1 s, succeeded at 0.1 s.",
+        "It never fetched shop-1. The last request of billing for orders-0, Fetch to broker-1 at 0.100 s, succeeded at 0.100 s.",
     ),
     (
         "",
         "library kgo; fetch 0 2; send 0; send 1 NOT_LEADER_OR_FOLLOWER",
         "no-progress",
         Mistake::NotRetried,
-        "for invoices-0, Produce to broker-1 at 0.4 s, failed with NOT_LEADER_OR_FOLLOWER at 0.4 s. That Produce request could be retried and never was, so the likely cause is its library, kgo 1.2.",
+        "for invoices-0, Produce to broker-1 at 0.400 s, failed with NOT_LEADER_OR_FOLLOWER at 0.400 s. That Produce request could be retried and never was, so the likely cause is its library, kgo 1.2.",
     ),
     (
         "",
@@ -358,14 +358,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; kill; start; resume failed NOT_COORDINATOR",
         "no-progress",
         Mistake::NotRetried,
-        "at 0.1 s. billing was killed at 0.4 s, and the input was not fetched again. The last request",
+        "at 0.100 s. billing was killed at 0.400 s, and the input was not fetched again. The last request",
     ),
     (
         "",
         "join; fetch 0 1; send 0; assign-nothing",
         "no-progress",
         Mistake::Unknown,
-        "The last assignment of billing, at 0.4 s, did not have orders-0.",
+        "The last assignment of billing, at 0.400 s, did not have orders-0.",
     ),
     // The crashes are over, and something else holds up the last instance.
     (
@@ -373,7 +373,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "fetch 0 2; send 0; exit 1; start; fetch 0 2; exit 1; start; join; resume failed NOT_COORDINATOR",
         "no-progress",
         Mistake::NotRetried,
-        "billing exited with code 1 at 0.6 s, and the input was not fetched again.",
+        "billing exited with code 1 at 0.600 s, and the input was not fetched again.",
     ),
     // An aborted write must not be retried.
     (
@@ -381,7 +381,7 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "set transactional; fetch 0 2; send 0; end commit; send 1 NOT_LEADER_OR_FOLLOWER; end abort",
         "no-progress",
         Mistake::Unknown,
-        "It aborted that transaction at 0.6 s. The last request of billing for orders-0",
+        "It aborted that transaction at 0.600 s. The last request of billing for orders-0",
     ),
     // The library may have given up, and told the program.
     (
@@ -396,21 +396,21 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         "set transactional; fetch 0 2; send 0; end commit; send 1; offsets 2",
         "no-progress",
         Mistake::Unknown,
-        "for the transactional id id, TxnOffsetCommit to broker-1 at 0.6 s, succeeded at 0.6 s.",
+        "for the transactional id id, TxnOffsetCommit to broker-1 at 0.600 s, succeeded at 0.600 s.",
     ),
     (
         "producer",
         "print highwater: sent a; send a; print highwater: sent b; term; exit 0",
         "missing-result",
         Mistake::ExitWithoutFlush,
-        "b is not in invoices. billing stated at 0.3 s that it was sent, and exited at 0.5 s before any request had contained it.",
+        "b is not in invoices. billing stated at 0.300 s that it was sent, and exited at 0.500 s before any request had contained it.",
     ),
     (
         "producer",
         "print highwater: sent a; send a lost; kill",
         "missing-result",
         Mistake::StatedBeforeAck,
-        "was killed at 0.3 s.",
+        "was killed at 0.300 s.",
     ),
     (
         "producer",
@@ -525,7 +525,7 @@ fn what_settings_allow_is_exempt() {
         ),
         (
             "exactly",
-            "set unclean; fetch 0 2; send 0; send 1; commit 2; kill; start; fetch 1 2; send 1",
+            "fetch 0 2; send 0; send 1; commit 2; lose-offsets; kill; start; fetch 1 2; send 1",
             &["duplicate-result: unclean election"],
         ),
         ("most", "set acks=1; fetch 0 2; send 0 gone; send 1; commit 2", &["lost-write: acks=1"]),
@@ -628,7 +628,7 @@ fn the_frames_are_a_client_history() {
         ("", &format!("{sent}; commit 1; commit 2; resume 1"), &["CommittedOffsetMonotonic: broken (1)"]),
         (
             "",
-            &format!("set unclean; {sent}; commit 1; commit 2; broker 2; resume 1; commit 2"),
+            &format!("{sent}; commit 1; commit 2; lose-offsets; broker 2; resume 1; commit 2"),
             &["CommittedOffsetMonotonic: unclean election (1)"],
         ),
         // A former coordinator, a rewind, and a request that arrives late.
@@ -672,7 +672,7 @@ fn a_wrong_setup_is_a_problem_and_no_finding() {
         (
             "",
             "metadata failed TOPIC_AUTHORIZATION_FAILED",
-            "for the metadata of orders, Metadata to broker-1 at 0.1 s, failed with TOPIC_AUTHORIZATION_FAILED",
+            "for the metadata of orders, Metadata to broker-1 at 0.100 s, failed with TOPIC_AUTHORIZATION_FAILED",
         ),
         ("", "set unreadable; fetch 0 2; send 0", "orders-0 could not be read to its end"),
         ("only=refund", "fetch 0 2; send 0; commit 2", "\"only\" matches no value in orders"),
@@ -789,7 +789,7 @@ proptest! {
             }
         }
         for event in &events {
-            lab.programs.on_event(0, &"billing".into(), SimTime::ZERO, event);
+            lab.emit(event.clone());
         }
         lab.judge();
     }

@@ -134,6 +134,14 @@ impl Checkers {
             .then(|| ExemptionKind::SentByCommand.because(without_offsets()))
     }
 
+    /// Returns the exemption for a duplicate of a message that a program has sent to a topic.
+    fn sent_by_program(&self, topic: &str, message: Message) -> Option<Exemption> {
+        let is_sent = self.program_writes.get(topic)?.contains(&message);
+        is_sent.then(|| {
+            ExemptionKind::SentByProgram.because(format!("A program sent a record with its name to {topic}."))
+        })
+    }
+
     /// Returns why a transactional client may have copied a message into `topic` twice.
     fn copied_again(&self, topic: &str, message: Message) -> Option<Exemption> {
         let mut copies = self.topology.copies_into(topic).peekable();

@@ -24,7 +24,6 @@ use crate::evidence::copies::{Durability, FaultKind};
 use crate::evidence::deletions::Deletion;
 use crate::evidence::drops::Dropped;
 use crate::history::{Message, PartitionIndex};
-use crate::program::Sighting;
 use crate::replicas::losses::Evidence;
 use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
@@ -92,7 +91,7 @@ impl Checkers {
     }
 
     /// Returns why the offsets that a group had committed at the start of `span` may have been lost before its end.
-    pub(super) fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
+    pub(crate) fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
         self.offsets_loss(group, |dropped| dropped.until.at >= span.start && dropped.takeover.at < span.end)
     }
 
@@ -111,6 +110,13 @@ impl<'a> PartitionView<'a> {
             }
             (_, Detail::OpenTransaction(producer_id), Some(offset)) => self.hanging(*producer_id, offset),
             (Duplicate, Detail::Message(message), Some(offset)) => self.duplicate(*message, offset),
+            (AbortedRead, Detail::Witnessed(_), Some(offset)) => self.aborted_fetch(offset),
+            (_, Detail::Witnessed(witnesses), Some(offset)) => witnesses
+                .iter()
+                .find_map(|witness| self.witnessed_record_gone(offset, witness, SimTime::ZERO)),
+            (_, Detail::LostCommit { group, span }, _) => {
+                self.checkers.offsets_lost_during(group, span.clone())
+            }
             (Unseen, ..) => Some(self.unreadable()),
             (_, Detail::TwoMessages(first, second), Some(offset)) => {
                 self.reused_offset(offset, [*first, *second])
@@ -131,26 +137,6 @@ impl<'a> PartitionView<'a> {
                 _ => self.owned_twice(group, *since),
             },
             _ => self.replica_invariant(violation),
-        }
-    }
-
-    /// Returns why something that a program's frames show is not a broken guarantee.
-    pub(super) fn sighting(self, sighting: Sighting<'_>) -> Option<Exemption> {
-        let lost = |offset| self.committed_record_lost(offset, SimTime::ZERO);
-        match sighting {
-            Sighting::Retry { writer, producer_id: None, .. } => Some(
-                ExemptionKind::NotIdempotent.because(format!("{writer} retried it without idempotence.")),
-            ),
-            Sighting::Retry { producer_id: Some(producer_id), first_sent, last_sent, .. } => {
-                self.batch_written_again(producer_id, first_sent, last_sent)
-            }
-            Sighting::ReusedOffset { offset, records } => records.iter().find_map(|record| match record {
-                Some(record) => self.acked_record_gone(*record, SimTime::ZERO),
-                None => lost(offset),
-            }),
-            Sighting::AbortedRead { offset } => lost(offset)
-                .or_else(|| self.loss_after(offset))
-                .or_else(|| self.transaction_at(Checker::AbortedRead, offset)),
         }
     }
 

@@ -22,6 +22,13 @@ impl PartitionView<'_> {
         self.transaction(checker, offset, &self.checkers.transactions.outcome(self.index()?, offset)?)
     }
 
+    /// Exempts a fetched record that is not among the committed ones.
+    pub(super) fn aborted_fetch(self, offset: i64) -> Option<Exemption> {
+        (self.committed_record_lost(offset, SimTime::ZERO))
+            .or_else(|| self.loss_after(offset))
+            .or_else(|| self.transaction_at(Checker::AbortedRead, offset))
+    }
+
     pub(super) fn transaction(self, checker: Checker, offset: i64, outcome: &Outcome) -> Option<Exemption> {
         let ended_by_another = || {
             let commits = outcome.marker?.1;

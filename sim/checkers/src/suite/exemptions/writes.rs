@@ -5,9 +5,8 @@ use world::SimTime;
 use super::PartitionView;
 use crate::evidence::Exemption;
 use crate::evidence::drops::Dropped;
-use crate::history::Message;
+use crate::history::{Message, Witness};
 use crate::ledger::{Writer, WriterKind};
-use crate::program::AckedRecord;
 use crate::replicas::terms::epoch_at;
 use crate::{Checker, ExemptionKind};
 
@@ -82,16 +81,18 @@ impl PartitionView<'_> {
         Some(weak_acks(writer, acks)?.and(&format!("Offset {offset} was never committed.")))
     }
 
-    /// Returns why a program's record may no longer be at its offset. Faults before `since` do not count.
-    pub(in crate::suite) fn acked_record_gone(
+    /// Returns why a record without a name may no longer be at its offset. Faults before `since` do not count.
+    pub(in crate::suite) fn witnessed_record_gone(
         self,
-        record: AckedRecord<'_>,
+        offset: i64,
+        witness: &Witness,
         since: SimTime,
     ) -> Option<Exemption> {
-        let AckedRecord { offset, writer, acks, acknowledged } = record;
+        let Some(acks) = witness.acks else { return self.committed_record_lost(offset, since) };
+        let writer = &*witness.client;
         let mut losses =
             self.index().into_iter().flat_map(|at| self.checkers.losses_of_programs_at(at, offset));
-        if let Some(loss) = losses.find(|loss| loss.entry.retry_at == Some(acknowledged)) {
+        if let Some(loss) = losses.find(|loss| loss.entry.retry_at == Some(witness.at)) {
             return loss.exemption.clone();
         }
 

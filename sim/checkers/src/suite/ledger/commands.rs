@@ -16,9 +16,8 @@ use super::unconfirmed::Unconfirmed;
 use crate::evidence::Exemption;
 use crate::history::PartitionIndex;
 use crate::ledger::Ack;
-use crate::program::Refusal;
 use crate::replicas::terms::epoch_at;
-use crate::{Checker, ExemptionKind, Observation, Violation};
+use crate::{Checker, Observation, Violation};
 
 #[derive(Clone, Debug, Default)]
 pub struct CommandBatches {
@@ -72,8 +71,7 @@ impl Checkers {
                 if let Some((&producer_id, first)) =
                     self.commands.producer_ids.get(&command).zip(records.first())
                 {
-                    let first_sent = SimTime(first.at.0);
-                    self.on_refusal(Refusal { partition: partition.clone(), producer_id, first_sent });
+                    self.on_retry_refused(partition, producer_id, SimTime(first.at.0));
                 }
             }
             ClientEvent::BatchSplit { records } | ClientEvent::BatchFailed { records, .. } => {
@@ -186,14 +184,9 @@ impl Checkers {
             "A record of {command} was acknowledged at offset {offset} of {topic}-{partition}, {problem}."
         );
 
-        let exemption: Option<Exemption> = match batch.producer_id {
-            ..0 => Some(
-                ExemptionKind::NotIdempotent.because(format!("{command} sent it again without idempotence.")),
-            ),
-            producer_id => {
-                self.view(&topic, partition).batch_written_again(producer_id, batch.sent, batch.last_sent)
-            }
-        };
+        let producer_id = Some(batch.producer_id).filter(|id| *id >= 0);
+        let sent = batch.sent..=batch.last_sent;
+        let exemption = self.misplaced_retry(&self.partition_of(batch.at), command, producer_id, sent);
         let violation = Observation::at(checker, offset, text).on_partition(&topic, partition);
         self.commands.found.push((violation, exemption, count));
     }

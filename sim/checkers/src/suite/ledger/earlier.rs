@@ -206,7 +206,7 @@ impl Checkers {
         }
     }
 
-    fn judged(&self, violation: Violation) -> Judged {
+    pub(in crate::suite) fn judged(&self, violation: Violation) -> (Violation, Option<Exemption>) {
         let exemption = self.exemption(&violation);
         (violation, exemption)
     }

@@ -65,34 +65,35 @@ impl Checkers {
         at: PartitionIndex,
         offset: i64,
     ) -> impl Iterator<Item = &Loss> {
-        let here = self.ledger.lost_records.iter().filter(move |(partition, _)| *partition == at);
-        let losses = here.map(|(_, loss)| loss).filter(move |loss| loss.entry.offsets.contains(&offset));
+        let losses = self.ledger.lost_records.at_offset(at, offset);
         losses.filter(|loss| self.ledger.kind(loss.entry.writer) == WriterKind::Program)
     }
 
-    /// Enters a batch of a program or a mirror whose transaction, if it has one, is committed.
+    /// Enters a batch of records without names whose transaction, if it has one, is committed.
     pub fn on_acknowledged(&mut self, writer: ProcId, partition: &TopicPartition, ack: Ack) {
         let at = self.history.partition(&partition.topic, partition.partition);
         self.enter(writer, partition, at, ack, &[]);
     }
 
-    /// Handles an event of a command or of a client that is not a plain producer.
-    pub(super) fn on_writer_event(&mut self, writer: ProcId, event: &ClientEvent) {
+    /// Handles an event of a command or of a client that is not a plain producer. `client` tells those of one process
+    /// apart.
+    pub(super) fn on_writer_event(&mut self, writer: ProcId, client: usize, event: &ClientEvent) {
+        let key = (writer, client);
         match *event {
             ClientEvent::BatchAcked { ref partition, base_offset, receipt, ref records } => {
                 let ack = Ack { base_offset, count: records.len(), receipt, at: self.replicas.clock.now };
                 match receipt.is_transactional {
-                    true => self.ledger.uncommitted.get_or_default(writer).push((partition.clone(), ack)),
+                    true => self.ledger.uncommitted.get_or_default(key).push((partition.clone(), ack)),
                     false => self.on_acknowledged(writer, partition, ack),
                 }
             }
             ClientEvent::TransactionEnded { end: TransactionEnd::Committed, .. } => {
-                for (partition, ack) in self.ledger.uncommitted.remove(&writer).unwrap_or_default() {
+                for (partition, ack) in self.ledger.uncommitted.remove(&key).unwrap_or_default() {
                     self.on_acknowledged(writer, &partition, ack);
                 }
             }
             ClientEvent::TransactionBegan { .. } | ClientEvent::TransactionEnded { .. } => {
-                self.ledger.uncommitted.remove(&writer);
+                self.ledger.uncommitted.remove(&key);
             }
             _ => {}
         }
@@ -122,12 +123,7 @@ impl Checkers {
     }
 
     /// Records that a program or a command has received these offsets of the present topic.
-    pub(super) fn read_by_other(
-        &mut self,
-        group: &Arc<str>,
-        partition: &TopicPartition,
-        offsets: Range<i64>,
-    ) {
+    pub fn read_by_other(&mut self, group: &Arc<str>, partition: &TopicPartition, offsets: Range<i64>) {
         let at = self.history.partition(&partition.topic, partition.partition);
         let epoch = TopicEpoch { topic_id: self.topic_id_of(partition), ..TopicEpoch::UNKNOWN };
         self.ledger.book_mut(at).readers.read_by_other(group, epoch, offsets);

@@ -4,13 +4,46 @@
 //! be distinguished from a loss, so it counts as unchecked.
 
 use broker_core::event::Event;
+use scenario::Scenario;
 use wire::TopicPartition;
 
 use super::Checkers;
-use crate::history::PartitionIndex;
+use crate::evidence::real_nodes::ReadLog;
+use crate::history::{FinalRead, PartitionIndex};
 use crate::ledger::{Entry, KnownLeader, WriterKind};
 
 impl Checkers {
+    /// Creates the checkers for a recording of clients that the scenario does not have.
+    pub fn of_recording(scenario: &Scenario) -> Checkers {
+        let mut checkers = Checkers::new(&Scenario { clients: Vec::new(), ..scenario.clone() });
+        checkers.groups.check_only([]);
+
+        let nodes = checkers.real_nodes.get_or_insert_default();
+        nodes.has_events = true;
+        nodes.is_recording = true;
+        checkers
+    }
+
+    pub(crate) fn is_recording(&self) -> bool {
+        self.real_nodes.as_ref().is_some_and(|nodes| nodes.is_recording)
+    }
+
+    /// Records how far the files of a partition were read, after the last frame of a recording.
+    pub fn on_log_read(&mut self, partition: &TopicPartition, read: FinalRead, log: ReadLog) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        self.final_reads.insert(self.history.name(at), read);
+        self.history.cleaned(at, log.cleaned);
+        // The winner may have had other records at the offsets that it has removed since.
+        if log.has_had_unclean_election {
+            self.ledger.book_mut(at).entries.mark_possibly_dropped();
+        }
+        self.real_nodes.get_or_insert_default().logs.insert(partition.clone(), log);
+    }
+
+    pub(in crate::suite) fn read_log(&self, partition: &TopicPartition) -> Option<&ReadLog> {
+        self.real_nodes.as_ref()?.logs.get(partition)
+    }
+
     /// Returns whether [`on_real_node_event`](Self::on_real_node_event) uses an event.
     pub fn needs_from_real_nodes(event: &Event) -> bool {
         matches!(

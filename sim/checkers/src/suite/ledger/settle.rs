@@ -8,6 +8,7 @@ use wire::TopicPartition;
 use world::{ProcId, SimTime};
 
 use super::{Checkers, by_offset};
+use crate::evidence::real_nodes::ReadLog;
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
 use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
@@ -39,6 +40,7 @@ pub(super) struct Comparison<'a> {
     at: PartitionIndex,
     log: &'a LogState,
     read: FinalRead,
+    files: Option<&'a ReadLog>,
     compaction: &'a Compaction<'a>,
     programs: Option<&'a ProgramWrites>,
     /// See [`crate::history::History::missing_messages`].
@@ -72,7 +74,7 @@ impl Checkers {
 
     /// Gives every open message its final state. This follows [`check_history`](Self::check_history).
     ///
-    /// With `programs`, their losses are left to [`judge_programs`](Self::judge_programs) to report.
+    /// With `programs`, their losses are left to [`awaiting_advice`](Self::awaiting_advice).
     pub fn settle(&mut self, settlement: &Settlement, programs: Option<&ProgramWrites>) {
         if std::mem::replace(&mut self.ledger.is_closed, true) {
             return;
@@ -121,6 +123,7 @@ impl Checkers {
             at,
             log,
             read,
+            files: self.read_log(&self.partition_of(at)),
             compaction,
             programs,
             missing: self.history.missing_messages(at),
@@ -273,7 +276,9 @@ impl<'a> Comparison<'a> {
         let state = match missing {
             _ if is_gone => State::Lost,
             None if found.is_some_and(|found| found.covers(&(offset..offset + 1))) => State::Present,
-            _ if offset < read.start.max(removed_below) => State::Removed(removal),
+            _ if offset < read.start.max(removed_below) => {
+                State::Removed(self.files.and_then(|log| log.removal(offset)).unwrap_or(removal))
+            }
             Some((_, true)) if read.covers(offset) => State::Removed(Removal::Compaction),
             Some((_, true)) => self.unread(),
             Some((message, _)) if read.covers(offset) => return (State::Lost, Some(message)),
