@@ -16,7 +16,7 @@ impl Observer {
         partitions: &SortedMap<(String, i32), PartitionState>,
         write_timeline: bool,
     ) {
-        self.checkers.set_real_nodes();
+        self.checkers.retain_real_partitions(|partition| partitions.contains_key(partition));
         self.cluster.partitions_version += 1;
         self.cluster.partitions.retain(|key, _| partitions.contains_key(key));
         for (key, after) in partitions {

@@ -6,6 +6,7 @@ use std::ops::Range;
 use reports::ledger::Removal;
 use wire::TopicPartition;
 use wire::sorted::SortedMap;
+use world::SimTime;
 
 use super::Exemption;
 use super::clock::Moment;
@@ -42,7 +43,7 @@ pub struct ReadLog {
     /// The leader epoch of each run of batches in the files.
     pub epochs: Vec<(Range<i64>, i32)>,
     pub terms: Vec<Term>,
-    pub has_had_unclean_election: bool,
+    pub last_unclean_election: Option<SimTime>,
 }
 
 impl ReadLog {

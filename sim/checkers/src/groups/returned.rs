@@ -46,8 +46,9 @@ struct Regression {
     partition: TopicPartition,
     commit: (Call, i64),
     returned: (Call, i64),
-    /// A coordinator that was replaced returns old offsets until it learns of that, as in Kafka. It is none if it has
-    /// acknowledged the newer commit itself, or if it goes on to acknowledge a commit on the same connection.
+    /// A coordinator that was replaced returns old offsets until it learns of that, as in Kafka. The broker is known
+    /// to be the current coordinator if it has acknowledged the newer commit itself, or if it goes on to acknowledge a
+    /// commit on the same connection.
     is_from_coordinator: bool,
 }
 

@@ -192,7 +192,7 @@ struct Partition {
     partition: i32,
     slots: Slots,
     /// The records that clients have seen without a name. Their offsets come from frames, and so may be sparse.
-    contents: BTreeMap<i64, contents::Seen>,
+    contents: BTreeMap<i64, contents::Slot>,
     /// Messages that another one displaced from their offset.
     displaced: BTreeSet<(i64, Message)>,
     /// The messages in `slots` and `displaced` that the newest leader does not have at those offsets, each with the
@@ -251,7 +251,7 @@ pub struct History {
     /// The messages that have a name of their own.
     pub(crate) named: BTreeMap<Message, NamedMessage>,
     anomalies: Vec<Anomaly>,
-    /// Those of records without names. Only the closed ledger shows which of two such records is lost.
+    /// The offsets that have held several records without names. Only the closed ledger shows which of those are lost.
     pub(crate) conflicts: Vec<Conflict>,
 }
 

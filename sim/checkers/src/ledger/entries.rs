@@ -66,8 +66,12 @@ impl Entries {
         affected.iter().filter_map(|entry| entry.part(range.clone())).collect()
     }
 
-    pub fn mark_possibly_dropped(&mut self) {
-        self.0.iter_mut().for_each(|entry| entry.may_be_dropped = true);
+    /// Marks all entries, except those that are known to have been acknowledged after `until`.
+    pub fn mark_possibly_dropped(&mut self, until: SimTime) {
+        self.0
+            .iter_mut()
+            .filter(|entry| entry.retry_at <= Some(until))
+            .for_each(|entry| entry.may_be_dropped = true);
     }
 
     pub fn overlaps(&self, range: &Range<i64>) -> bool {

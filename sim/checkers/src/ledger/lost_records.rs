@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Entry, Loss, remove_last};
+use super::{Entry, Loss};
 use crate::history::PartitionIndex;
 
 /// The number of offsets that share an entry of the index.
@@ -10,8 +10,8 @@ const BLOCK: i64 = 64;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LostRecords {
-    /// In the order in which they were lost.
-    all: Vec<(PartitionIndex, Loss)>,
+    /// In the order in which they were lost. A loss that was withdrawn leaves a gap.
+    all: Vec<Option<(PartitionIndex, Loss)>>,
     /// The positions in `all` of the losses that touch each block of offsets.
     index: BTreeMap<(PartitionIndex, i64), Vec<usize>>,
 }
@@ -22,21 +22,29 @@ impl LostRecords {
         for block in offsets.start.max(0) / BLOCK..=(offsets.end - 1).div_euclid(BLOCK) {
             self.index.entry((at, block)).or_default().push(self.all.len());
         }
-        self.all.push((at, loss));
+        self.all.push(Some((at, loss)));
     }
 
+    /// Removes the last loss of an entry with offsets.
     pub fn remove(&mut self, at: PartitionIndex, entry: &Entry) {
-        let mut all = std::mem::take(self).all;
-        remove_last(&mut all, |(partition, loss)| *partition == at && loss.entry == *entry);
-        all.into_iter().for_each(|(at, loss)| self.add(at, loss));
+        let is_it =
+            |position: &usize| self.all[*position].as_ref().is_some_and(|(_, loss)| loss.entry == *entry);
+        let found = self.near(at, entry.offsets.start).rfind(is_it);
+        if let Some(position) = found {
+            self.all[position] = None;
+        }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &(PartitionIndex, Loss)> {
-        self.all.iter()
+        self.all.iter().flatten()
     }
 
     pub fn at_offset(&self, at: PartitionIndex, offset: i64) -> impl Iterator<Item = &Loss> {
-        let near = self.index.get(&(at, offset / BLOCK)).into_iter().flatten();
-        near.map(|position| &self.all[*position].1).filter(move |loss| loss.entry.offsets.contains(&offset))
+        let near = self.near(at, offset).filter_map(|position| self.all[position].as_ref());
+        near.map(|(_, loss)| loss).filter(move |loss| loss.entry.offsets.contains(&offset))
+    }
+
+    fn near(&self, at: PartitionIndex, offset: i64) -> impl DoubleEndedIterator<Item = usize> {
+        self.index.get(&(at, offset / BLOCK)).into_iter().flatten().copied()
     }
 }

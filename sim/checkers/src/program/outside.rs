@@ -84,7 +84,7 @@ pub struct DeliveryVerdict {
 pub struct OutsideClients<'a> {
     recorded: &'a Recorded<'a>,
     programs: Programs,
-    /// They have handled the frames. The caller tells them about the logs that it reads.
+    /// The checkers have handled the frames. The caller tells them about the logs that it reads.
     pub checkers: Checkers,
     /// The `client.id` of each journal.
     clients: Vec<&'a Arc<str>>,
@@ -100,6 +100,19 @@ pub fn display_name(client_id: &str) -> String {
     }
     let name = excerpt(client_id.as_bytes());
     if name == client_id { name } else { format!("{name}{:08x}", xxh3_64(client_id.as_bytes()) >> 32) }
+}
+
+/// Returns the [`display_name`] of each client. One whose id spells the name of another gets an apostrophe.
+fn distinct_names(clients: &[&Arc<str>]) -> Vec<String> {
+    let mut taken = BTreeSet::new();
+    let name_of = |client: &&Arc<str>| {
+        let mut name = display_name(client);
+        while !taken.insert(name.clone()) {
+            name.push('\'');
+        }
+        name
+    };
+    clients.iter().map(name_of).collect()
 }
 
 impl Recorded<'_> {
@@ -172,7 +185,7 @@ impl<'a> OutsideClients<'a> {
     pub fn new(recorded: &'a Recorded<'a>, scenario: &Scenario, began: SimTime) -> OutsideClients<'a> {
         let clients: SortedSet<&Arc<str>> = recorded.traffic.iter().map(|traffic| traffic.client).collect();
         let clients: Vec<&Arc<str>> = clients.into_iter().collect();
-        let journals = clients.iter().map(|client| (display_name(client), None)).collect();
+        let journals = distinct_names(&clients).into_iter().map(|name| (name, None)).collect();
         let mut programs = Programs::with_names(MessageNames::outside(InputIds::default()), journals);
         let journal_of = |client: &Arc<str>| clients.binary_search(&client).ok();
         let mut ever_acknowledged = BTreeMap::new();
@@ -204,6 +217,7 @@ impl<'a> OutsideClients<'a> {
                 .into_iter()
                 .for_each(|event| event.report(&mut checkers, ProcId(index as u32), name, at));
         });
+        programs.journals.iter_mut().for_each(|journal| journal.reads.close());
         programs.shared.in_flight_from = began;
         OutsideClients { recorded, programs, checkers, clients, ever_acknowledged }
     }
@@ -245,15 +259,17 @@ impl<'a> OutsideClients<'a> {
             }
         });
 
+        let mut totals = BTreeMap::<&str, Balance>::new();
+        for (_, writer, balance) in self.checkers.ledger.balances() {
+            totals.entry(&writer.process).or_default().add(&balance);
+        }
         for case in &cases {
             let name = &case.journal.name;
             let mut statistics = case.statistics();
             statistics.duplicated = duplicated.get(name.as_str()).map_or(0, BTreeSet::len) as u64;
-            for (_, writer, balance) in self.checkers.ledger.balances() {
-                if *writer.process == **name {
-                    statistics.acked += balance.acknowledged;
-                    statistics.lost += balance.lost;
-                }
+            if let Some(total) = totals.get(name.as_str()) {
+                statistics.acked = total.acknowledged;
+                statistics.lost = total.lost;
             }
             if statistics.sent + statistics.received > 0 {
                 verdict.clients.insert(name.clone(), statistics);
@@ -293,6 +309,7 @@ impl<'a> OutsideClients<'a> {
 
     /// Frees the records of the logs and journals, which only `judge` and `operations` read.
     pub fn forget_records(&mut self) {
+        self.checkers.forget_contents();
         self.programs.log = Default::default();
         for journal in &mut self.programs.journals {
             journal.reads.forget_records();

@@ -9,7 +9,7 @@ use world::{ProcId, SimTime};
 use crate::groups::Call;
 use crate::history::{Content, Message, Witness};
 use crate::ledger::Ack;
-use crate::suite::{Checkers, ClientInfo};
+use crate::suite::{Checkers, ClientInfo, TransactionalFetch};
 
 #[derive(Clone, Debug)]
 pub enum Translated {
@@ -44,11 +44,11 @@ pub enum Translated {
         ack: Ack,
         contents: Vec<Content>,
     },
-    /// The records of a fetched batch. See [`Checkers::on_contents_fetched`] for `transaction`.
+    /// The records of a fetched batch.
     Fetched {
         partition: TopicPartition,
         broker: i32,
-        transaction: Option<(i32, bool)>,
+        transactional: Option<TransactionalFetch>,
         records: Vec<(i64, Content)>,
     },
     CommitSent {
@@ -69,7 +69,8 @@ pub enum Translated {
 }
 
 /// Returns the index under which the checkers know a transaction. A program may have many open at once, so each is a
-/// client to itself. Simulated clients count from 0, and 0 here is a process's writes outside transactions.
+/// client to itself. These indexes count down from `usize::MAX`, which is that of the writes outside transactions,
+/// and so never meet those of simulated clients.
 fn client_index(transaction: Option<usize>) -> usize {
     usize::MAX - transaction.map_or(0, |key| key + 1)
 }
@@ -107,9 +108,9 @@ impl Translated {
                 checkers.on_contents_acked(&partition, ack, name.clone(), &contents);
             }
             Translated::Placed { .. } => {}
-            Translated::Fetched { partition, broker, transaction, records } => {
+            Translated::Fetched { partition, broker, transactional, records } => {
                 let witness = Arc::new(Witness { client: name.clone(), broker, at, acks: None });
-                checkers.on_contents_fetched(&partition, &witness, transaction, &records);
+                checkers.on_contents_fetched(&partition, &witness, transactional, &records);
             }
             Translated::CommitSent { group, offsets } => {
                 checkers.groups.returned.on_commit_sent(&group, &offsets)

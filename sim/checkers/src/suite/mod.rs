@@ -52,6 +52,7 @@ pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 use ledger::{CommandBatches, EarlierFindings};
 pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
+pub use unnamed::TransactionalFetch;
 
 /// The number of messages that a finding names, which bounds its memory.
 const MAX_NAMED_MESSAGES: usize = 1 << 16;

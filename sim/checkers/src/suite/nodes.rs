@@ -115,9 +115,6 @@ impl Checkers {
         self.history.topic_deleted(topic);
         self.min_isr_changes.topic_deleted(topic);
         self.settings.topic_deleted(topic);
-        if let Some(nodes) = &mut self.real_nodes {
-            nodes.replicas.retain(|(own, _), _| **own != **topic);
-        }
     }
 
     /// Fast path for appends and high watermark changes, which only the replica invariants need. Returns true

@@ -16,6 +16,15 @@ use crate::ledger::{Ack, Entry};
 use crate::transactions::FetchedRecord;
 use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
 
+/// The fetch of a batch that belongs to a transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct TransactionalFetch {
+    /// That of the batch.
+    pub leader_epoch: i32,
+    /// True if the request had `isolation.level=read_committed`.
+    pub read_committed: bool,
+}
+
 impl Checkers {
     /// Records that a batch was sent to a topic, whose records quote the messages `names`.
     pub(crate) fn on_unnamed_batch(&mut self, topic: Arc<str>, is_transactional: bool, names: Vec<Message>) {
@@ -49,23 +58,22 @@ impl Checkers {
             acks: Some(ack.receipt.acks),
         });
         for (offset, content) in (ack.base_offset..i64::MAX).zip(contents) {
-            self.history.saw(at, offset, *content, Some(&witness));
+            self.history.saw(at, offset, *content, &witness);
         }
     }
 
-    /// Records the contents of a batch in a Fetch response. `transaction` has the batch's leader epoch, and whether the
-    /// request was for committed records.
+    /// Records the contents of a batch in a Fetch response.
     pub(crate) fn on_contents_fetched(
         &mut self,
         partition: &TopicPartition,
         witness: &Arc<Witness>,
-        transaction: Option<(i32, bool)>,
+        transactional: Option<TransactionalFetch>,
         records: &[(i64, Content)],
     ) {
         let at = self.history.partition(&partition.topic, partition.partition);
         for &(offset, content) in records {
-            self.history.saw(at, offset, content, Some(witness));
-            if let Some((leader_epoch, read_committed)) = transaction {
+            self.history.saw(at, offset, content, witness);
+            if let Some(TransactionalFetch { leader_epoch, read_committed }) = transactional {
                 self.transactions
                     .fetched(FetchedRecord { at, offset, leader_epoch, read_committed }, witness);
             }
@@ -79,14 +87,20 @@ impl Checkers {
         records: impl Iterator<Item = (i64, Content)>,
     ) {
         let at = self.history.partition(&partition.topic, partition.partition);
-        // The files of a recording are read only once, and not by the final reader too.
-        let is_only_read = self.is_recording();
+        // A recording has no final reader to fill `final_offsets`.
+        let is_recording = self.is_recording();
         for (offset, content) in records {
-            self.history.saw(at, offset, content, None);
-            if is_only_read {
+            self.history.found(at, offset, content);
+            if is_recording {
                 self.final_offsets.entry(at).or_default().push(offset..offset.saturating_add(1));
             }
         }
+    }
+
+    /// Frees the records that only [`witnessed_violations`](Self::witnessed_violations) reads.
+    pub(crate) fn forget_contents(&mut self) {
+        self.history.forget_contents();
+        self.transactions.forget_fetches();
     }
 
     /// Returns whether programs write to a topic, and no simulated client does. A message in it is then a program's
@@ -146,7 +160,9 @@ impl Checkers {
             })
     }
 
-    fn reused_offset(&self, Conflict { at, offset, first, second }: &Conflict) -> Violation {
+    fn reused_offset(&self, conflict: &Conflict) -> Violation {
+        let Conflict { at, offset, .. } = conflict;
+        let (first, second) = conflict.witnesses();
         let partition = self.partition_of(*at);
         let statement = |Witness { client, broker, at, acks }: &Witness, record: &str| match acks {
             Some(_) => format!(

@@ -19,6 +19,10 @@ impl Transactions {
         self.fetched.entry(record).or_insert_with(|| witness.clone());
     }
 
+    pub(crate) fn forget_fetches(&mut self) {
+        self.fetched.clear();
+    }
+
     /// Returns the fetched records that were aborted. `is_missing` tells whether the final read should have found a
     /// record if it were committed, and has not.
     pub(crate) fn aborted_fetches(

@@ -97,7 +97,11 @@ impl<'a> Evidence<'a> {
             observed,
             epochs,
             terms: leaders.terms.clone(),
-            has_had_unclean_election: leaders.terms.iter().any(|term| leaders.is_unclean(term)),
+            last_unclean_election: leaders
+                .terms
+                .iter()
+                .rfind(|term| leaders.is_unclean(term))
+                .map(|term| term.at),
             ..ReadLog::default()
         };
         (ReadPartition { broker, offsets, stable_end, log }, records)

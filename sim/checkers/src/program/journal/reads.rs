@@ -12,6 +12,7 @@ use super::{Exchange, Shared, fingerprint};
 use crate::history::{Content, Message};
 use crate::program::frames::{FetchedPartition, whole_records};
 use crate::program::translation::Translated;
+use crate::suite::TransactionalFetch;
 
 #[derive(Clone, Debug, Default)]
 pub struct Reads {
@@ -51,6 +52,12 @@ impl Reads {
         self.create_times.clear();
     }
 
+    /// Frees what only further responses would need.
+    pub fn close(&mut self) {
+        self.known.clear();
+        self.create_times.clear();
+    }
+
     pub(super) fn on_fetch(&mut self, offsets: &[(TopicPartition, i64)]) {
         self.topics.extend(offsets.iter().map(|(partition, _)| partition.topic.clone()));
     }
@@ -84,11 +91,13 @@ impl Reads {
                 records.push((offset, Content { fingerprint, create_time }));
             }
 
-            let header = batch.header;
-            let transaction =
-                header.is_transactional().then_some((header.partition_leader_epoch, read_committed));
+            let leader_epoch = batch.header.partition_leader_epoch;
+            let transactional = batch
+                .header
+                .is_transactional()
+                .then_some(TransactionalFetch { leader_epoch, read_committed });
             let partition = data.partition.clone();
-            shared.report(Translated::Fetched { partition, broker: exchange.broker, transaction, records });
+            shared.report(Translated::Fetched { partition, broker: exchange.broker, transactional, records });
         }
     }
 }

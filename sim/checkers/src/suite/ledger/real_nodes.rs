@@ -6,6 +6,7 @@
 use broker_core::event::Event;
 use scenario::Scenario;
 use wire::TopicPartition;
+use world::SimTime;
 
 use super::Checkers;
 use crate::evidence::real_nodes::ReadLog;
@@ -34,8 +35,8 @@ impl Checkers {
         self.final_reads.insert(self.history.name(at), read);
         self.history.cleaned(at, log.cleaned);
         // The winner may have had other records at the offsets that it has removed since.
-        if log.has_had_unclean_election {
-            self.ledger.book_mut(at).entries.mark_possibly_dropped();
+        if let Some(elected) = log.last_unclean_election {
+            self.ledger.book_mut(at).entries.mark_possibly_dropped(elected);
         }
         self.real_nodes.get_or_insert_default().logs.insert(partition.clone(), log);
     }
@@ -78,8 +79,13 @@ impl Checkers {
         }
         book.topic.leader = Some(KnownLeader { broker, epoch, is_contested: false });
         if epoch > 0 {
-            book.entries.mark_possibly_dropped();
+            book.entries.mark_possibly_dropped(SimTime::END);
         }
+    }
+
+    /// Forgets the partitions that the polled metadata no longer has.
+    pub fn retain_real_partitions(&mut self, exists: impl Fn(&(String, i32)) -> bool) {
+        self.real_nodes.get_or_insert_default().replicas.retain(|partition, _| exists(partition));
     }
 
     /// Returns whether the log of a polled leader should have every record that has been acknowledged.
@@ -100,7 +106,7 @@ impl Checkers {
             self.history.cleaned(at, entry.offsets.end);
         }
         // The records of commands have no names, so only the reuse of an offset shows their loss.
-        if self.ledger.book_mut(at).entries.overlaps(&entry.offsets) {
+        if !self.is_recording() && self.ledger.book_mut(at).entries.overlaps(&entry.offsets) {
             for old in self.ledger.book_mut(at).entries.take(entry.offsets.clone()) {
                 match self.ledger.kind(old.writer) {
                     WriterKind::Tool => self.ledger.book_mut(at).overwritten.push(old),
