@@ -2,8 +2,8 @@
 //!
 //! A file in this folder has the exemption's label as its `title`, the checker in `finally.violations.has`, and the near
 //! miss as a variant. In `writes`, the producer `shop` writes when a step starts it, so that another writer can take its
-//! place. Its requests are disturbed by the network, because intercepts do not act on commands. `tests/interop/services/test_exemptions.py`
-//! runs all these files with a program, and also those in `programs`.
+//! place. Its requests are disturbed by the network, because intercepts do not act on commands.
+//! `tests/interop/services/test_exemptions.py` runs all these files with a program, and also those in `programs`.
 #![cfg(feature = "mutants")]
 
 use std::path::{Path, PathBuf};

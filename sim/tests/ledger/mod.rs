@@ -231,6 +231,31 @@ fn the_records_of_a_command_without_acknowledgements_are_found() {
 }
 
 #[test]
+fn unacknowledged_records_are_not_lost_while_they_are_on_their_way() {
+    let perf_test = "kafka-producer-perf-test --topic orders --num-records 300 --record-size 1000 --throughput -1 \
+                     --producer-props bootstrap.servers=broker-1:9092 acks=0";
+    let quota = "kafka-configs --bootstrap-server broker-1:9092 --alter --entity-type clients --entity-default \
+                 --add-config producer_byte_rate=20000";
+    let slow_link = json!({ "link": { "from": "lab", "to": "brokers", "latency": "3s" } });
+
+    for obstacle in [json!({ "wait": "1s" }), json!({ "command": quota }), slow_link] {
+        let steps = json!([obstacle, { "wait": "1s" }, { "command": perf_test }]);
+        let total = run(&document(json!({}), &[steps])).ledger.total();
+        assert_eq!(total, Balance { acknowledged: 300, present: 300, ..Balance::default() }, "{obstacle}");
+    }
+}
+
+#[test]
+fn a_deletion_does_not_hide_that_unacknowledged_records_never_arrived() {
+    let deletion =
+        json!([{ "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic orders" }]);
+    let steps = [console_producer(3, "--request-required-acks 0"), wait("5s"), deletion, wait("2s")];
+    let mut document = document(json!({}), &steps);
+    document["topics"][0]["config"] = json!({ "max.message.bytes": 10 });
+    assert_eq!(run(&document).ledger.total().lost, 3);
+}
+
+#[test]
 fn unacknowledged_records_of_a_command_that_are_gone_are_not_always_lost() {
     let total = |config: Value| {
         let steps = [console_producer(3, "--request-required-acks 0"), wait("10s")];

@@ -49,8 +49,8 @@ use crate::transactions::{OpenTransactions, Transactions};
 use crate::{Checker, Detail, ExemptionKind, Observation, Subject, Violation};
 pub use clients::ClientInfo;
 pub use exemptions::mirror::{RouteEnd, RouteEvidence};
+pub use ledger::{ARRIVAL_TIME, LogState, Settlement};
 use ledger::{CommandBatches, EarlierFindings};
-pub use ledger::{LogState, Settlement};
 pub use nodes::Nodes;
 pub use unnamed::TransactionalFetch;
 

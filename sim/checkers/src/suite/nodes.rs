@@ -150,6 +150,7 @@ impl Checkers {
                     self.polled_generation = None;
                 }
                 self.settings.changed(resource, name, value.as_deref(), self.replicas.written_topics());
+                self.forget_unrecognizable_batches();
             }
             Event::LogStartOffsetAdvanced { partition, to, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
@@ -159,7 +160,7 @@ impl Checkers {
             Event::LogCleaningBegan { partition, up_to: first_dirty }
             | Event::LogCleaned { partition, first_dirty, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
-                // The next cleaning makes the checkers forget the batches below this one.
+                // Look now, because a later cleaning makes the checkers forget these batches.
                 self.inspect_batches_of_commands(|other| other == at);
                 self.history.cleaned(at, *first_dirty);
                 if matches!(event, Event::LogCleaned { .. }) {

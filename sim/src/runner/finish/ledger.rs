@@ -179,7 +179,9 @@ impl ScenarioRunner {
         });
         let producers =
             checkers.settings.producers.iter().filter_map(|producer| probe.process(&producer.name));
-        Settlement { logs: logs.collect(), running: producers.filter(|proc| probe.is_alive(*proc)).collect() }
+        let running = producers.filter(|proc| probe.is_alive(*proc));
+        let in_flight = self.in_flight(probe).map(|(writer, _)| writer);
+        Settlement { logs: logs.collect(), running: running.chain(in_flight).collect() }
     }
 }
 

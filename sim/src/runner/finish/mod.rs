@@ -3,6 +3,7 @@
 
 mod declared;
 mod final_read;
+mod in_flight;
 pub(super) mod leave_down;
 mod ledger;
 mod problems;
@@ -188,6 +189,7 @@ impl ScenarioRunner {
         }
         for id in self.cluster_ids() {
             self.select(id);
+            self.await_messages_in_flight(env)?;
             if restores {
                 self.await_recovery(env).await?;
             } else {

@@ -16,6 +16,14 @@ impl World {
         self.net.resolve(at, self.host_name(of)).is_none()
     }
 
+    /// Returns the processes that may not have handled all requests of a client yet.
+    pub fn behind_requests_of(&self, client: ProcId) -> impl Iterator<Item = ProcId> {
+        let receivers = self.net.receivers_of(client.0).map(|(proc, has_frames)| (ProcId(proc), has_frames));
+        receivers
+            .filter(|(proc, has_frames)| *has_frames || self.waiting_inputs(*proc) > 0)
+            .map(|(proc, _)| proc)
+    }
+
     /// Returns the number of inputs that wait because a process is busy or paused.
     pub fn waiting_inputs(&self, proc: ProcId) -> usize {
         self.procs[proc.0 as usize].inbox.len()

@@ -20,7 +20,7 @@ use crate::transactions::OpenTransactions;
 use crate::{Checker, Detail, Subject, Violation};
 
 /// The time after which a message with `acks=0` should be in the log. It is present all the same if it is found later.
-pub(super) const ARRIVAL_TIME: Nanos = Nanos::from_millis(1_000);
+pub const ARRIVAL_TIME: Nanos = Nanos::from_millis(1_000);
 
 /// Identifies a finding across reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

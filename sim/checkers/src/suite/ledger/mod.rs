@@ -36,6 +36,7 @@ use crate::replicas::state::Partition;
 use crate::replicas::terms::epoch_at;
 use crate::transactions::Branch;
 pub(super) use commands::CommandBatches;
+pub use earlier::ARRIVAL_TIME;
 pub(super) use earlier::EarlierFindings;
 pub(super) use settle::NOT_IN_LOG;
 pub use settle::{LogState, Settlement};

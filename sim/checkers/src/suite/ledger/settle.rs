@@ -12,7 +12,7 @@ use crate::evidence::real_nodes::ReadLog;
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
 use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
-use crate::{Checker, ExemptionKind, Observation};
+use crate::{Checker, Detail, ExemptionKind, Observation};
 
 pub(in crate::suite) const NOT_IN_LOG: &str = "the leader's log does not have it";
 
@@ -30,7 +30,7 @@ pub enum LogState {
 #[derive(Clone, Debug, Default)]
 pub struct Settlement {
     pub logs: BTreeMap<PartitionIndex, LogState>,
-    /// The producers whose messages may be in flight.
+    /// The writers whose messages may be in flight.
     pub running: BTreeSet<ProcId>,
 }
 
@@ -166,12 +166,19 @@ impl Checkers {
     pub(in crate::suite) fn report_unseen(&mut self, now: SimTime) {
         for (at, entry) in std::mem::take(&mut self.unseen) {
             let (topic, partition) = self.history.name(at);
-            let (writer, offset) = (&self.ledger.writers[&entry.writer].process, entry.offsets.start);
-            let text = format!(
-                "A record of {writer} was acknowledged at offset {offset} of {topic}-{partition}. At the end, the partition could not be read up to there."
-            );
+            let writer = &self.ledger.writers[&entry.writer].process;
+            let offset = Some(entry.offsets.start).filter(|offset| *offset >= 0);
+            let text = match offset {
+                Some(offset) => format!(
+                    "A record of {writer} was acknowledged at offset {offset} of {topic}-{partition}. At the end, the partition could not be read up to there."
+                ),
+                None => format!(
+                    "A record of {writer} was sent to {topic}-{partition}, which could not be read at the end."
+                ),
+            };
 
-            let violation = Observation::at(Checker::Unseen, offset, text).on_partition(&topic, partition);
+            let observation = Observation { checker: Checker::Unseen, offset, detail: Detail::None, text };
+            let violation = observation.on_partition(&topic, partition);
             let exemption = ExemptionKind::Unreadable.because("The record may still be there.".to_owned());
             self.add_occurrences(now, violation, Some(exemption), entry.len(), std::iter::empty());
         }

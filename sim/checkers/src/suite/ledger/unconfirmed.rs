@@ -2,10 +2,10 @@
 //!
 //! Such a batch counts as unchecked until a leader's log is seen to have it. From then on it is an ordinary entry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reports::ledger::{Removal, Unchecked};
-use world::ProcId;
+use world::{ProcId, SimTime};
 
 use super::earlier::ARRIVAL_TIME;
 use super::{Checkers, LogState, Settlement};
@@ -20,6 +20,34 @@ impl Checkers {
         if self.shows_checksums(at) {
             self.commands.unconfirmed.entry(at).or_default().entry(crc).or_default().push((command, ack));
         }
+    }
+
+    /// Returns the writers that have sent messages with `acks=0`, each with a partition in which one has no offset yet.
+    pub fn writers_without_acks(&self) -> BTreeSet<(ProcId, PartitionIndex)> {
+        let mut writers = BTreeSet::new();
+        for (&at, waiting) in &self.commands.unconfirmed {
+            writers.extend(waiting.values().flatten().map(|(command, _)| (*command, at)));
+        }
+        for at in self.ledger.partitions() {
+            let unplaced = self.ledger.book(at).into_iter().flat_map(|book| &book.unplaced);
+            writers.extend(unplaced.filter(|it| it.acks == 0).map(|it| (it.writer, at)));
+        }
+        writers
+    }
+
+    /// Returns whether no leader has a batch that a command has sent within the last [`ARRIVAL_TIME`].
+    pub fn has_young_unconfirmed_batch(&mut self, now: SimTime) -> bool {
+        self.place_unconfirmed(|_| true);
+        let mut waiting = self.commands.unconfirmed.values().flat_map(BTreeMap::values).flatten();
+        waiting.any(|(_, ack)| now < ack.at + ARRIVAL_TIME)
+    }
+
+    /// Gives up on the batches that a leader may change from now on. They stay unchecked.
+    pub(in crate::suite) fn forget_unrecognizable_batches(&mut self) {
+        let partitions = self.commands.unconfirmed.keys().copied();
+        let rewritten: BTreeSet<_> = partitions.filter(|at| !self.shows_checksums(*at)).collect();
+        self.place_unconfirmed(|at| rewritten.contains(&at));
+        self.commands.unconfirmed.retain(|at, _| !rewritten.contains(at));
     }
 
     /// Returns whether the checkers see the batches of a partition as their producers have sent them.
@@ -61,7 +89,11 @@ impl Checkers {
             for (command, ack) in waiting.into_values().flatten() {
                 let count = ack.count as u64;
                 self.ledger.book_mut(at).reopen_without_offset(command, count);
-                match self.state_of_absent_batch(at, ack, log) {
+                let state = self.state_of_absent_batch(at, ack, log, settlement.running.contains(&command));
+                if state == State::Unchecked(Unchecked::NoLeader) {
+                    self.unseen.push((at, Entry::new(command, ack.receipt.acks, -count.cast_signed()..0)));
+                }
+                match state {
                     State::Lost => {
                         self.ledger.lose(at, self.loss_without_offset(at, command, ack.receipt.acks, count));
                     }
@@ -71,14 +103,15 @@ impl Checkers {
         }
     }
 
-    fn state_of_absent_batch(&self, at: PartitionIndex, ack: Ack, log: &LogState) -> State {
-        // A broker may have appended it to the log of the deleted topic.
+    fn state_of_absent_batch(&self, at: PartitionIndex, ack: Ack, log: &LogState, may_arrive: bool) -> State {
+        // If the topic was deleted while the batch was on its way, a broker may have appended it to the deleted log.
         let deletion = self.deletions.get(self.history.topic_and_number(at).0);
-        let was_deleted = deletion.is_some_and(|deletion| ack.at <= deletion.until.at);
+        let arrival = ack.at..ack.at + ARRIVAL_TIME;
+        let was_deleted = deletion.is_some_and(|deletion| arrival.contains(&deletion.until.at));
         match log {
             _ if was_deleted => State::Removed(Removal::Deletion),
             LogState::NoLeader => State::Unchecked(Unchecked::NoLeader),
-            _ if self.replicas.clock.now < ack.at + ARRIVAL_TIME => State::Unchecked(Unchecked::InFlight),
+            _ if may_arrive || self.replicas.clock.now < arrival.end => State::Unchecked(Unchecked::InFlight),
             LogState::Led(_) | LogState::Deleted => State::Lost,
         }
     }
