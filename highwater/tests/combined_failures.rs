@@ -4,6 +4,9 @@ use serde_json::{Value, json};
 
 use crate::project::{Project, loses_ten_messages};
 
+/// The cases of JUnit, or the rules of SARIF.
+type Names = &'static [&'static str];
+
 /// Returns the names of the failed cases of a JUnit report.
 fn failed_cases(junit: &str) -> Vec<&str> {
     let failed = junit.split("<testcase name=\"").skip(1).filter(|case| case.contains("<failure "));
@@ -19,7 +22,7 @@ fn every_failed_check_is_red() {
     let unmet = json!({ "expect": [{ "partition": "orders-0", "leader": 1 }] });
     let lacking = json!({ "violations": { "has": ["duplicate"], "allow": ["lost-write"] } });
 
-    let rows: [(&Value, Value, i32, &[&str], &[&str]); 5] = [
+    let rows: [(&Value, Value, i32, Names, Names); 5] = [
         (&broken, allowed, 3, &[INVARIANT], &["invariant"]),
         (&broken, json!({}), 3, &["checkers", INVARIANT], &["lost-write", "invariant"]),
         (&broken, lacking, 3, &["checkers", INVARIANT], &["violation", "invariant"]),

@@ -37,9 +37,9 @@ pub(super) struct Totals {
 impl Totals {
     pub fn add(&mut self, run: &Run) {
         self.runs += 1;
-        let stalled = run.cause.is_none() && run.summary.verdict != Verdict::Pass;
-        self.stalled += u64::from(stalled);
-        let verdict = if stalled { Verdict::Pass } else { run.summary.verdict };
+        let is_excused = run.cause.is_none();
+        self.stalled += u64::from(is_excused && run.summary.verdict == Verdict::Expectation);
+        let verdict = if is_excused { Verdict::Pass } else { run.summary.verdict };
         *self.verdicts.entry(verdict).or_default() += 1;
         self.virtual_seconds += run.summary.virtual_seconds;
         self.findings.add(run);
