@@ -203,6 +203,11 @@ impl Inbound {
         self.has_ready_request()
     }
 
+    /// Returns true if requests are queued, and their client is throttled or has disconnected.
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.queue.is_empty() && (self.disconnected || self.throttled_until.is_some())
+    }
+
     pub(super) fn has_ready_request(&self) -> bool {
         !self.muted && !self.backpressured && !self.queue.is_empty()
     }

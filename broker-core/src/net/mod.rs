@@ -239,6 +239,12 @@ impl Net {
 
     // --- inbound requests
 
+    /// Returns true if a client that is throttled or has disconnected still has queued requests.
+    pub fn has_backlog(&self) -> bool {
+        let mut conns = self.conns.slots.iter().flatten();
+        conns.any(|(_, conn)| matches!(conn, Conn::In(inbound) if inbound.has_backlog()))
+    }
+
     /// Encodes and sends a response, wrapped in an EnvelopeResponse if the request was forwarded, and unmutes
     /// the connection. Does nothing if the connection is closed.
     pub fn respond<'r, M: Message<'r>>(&mut self, out: &mut Outputs, token: RequestToken, response: &M) {

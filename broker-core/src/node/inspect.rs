@@ -26,6 +26,11 @@ impl Node {
         broker.groups.outdated_target(broker.coordinators.group_partition(group)?, group)
     }
 
+    /// Returns true if a client that is throttled or has disconnected still has queued requests.
+    pub fn has_request_backlog(&self) -> bool {
+        self.net.has_backlog()
+    }
+
     /// Returns true once the broker's followers fetch, which can be before it has registered.
     pub fn has_started_replicas(&self) -> bool {
         self.core.broker.as_ref().is_some_and(|broker| broker.follows_metadata)

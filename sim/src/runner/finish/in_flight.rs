@@ -21,8 +21,8 @@ impl ScenarioRunner {
             self.advance(env, env.now() + POLL_INTERVAL, &inputs, |_, _| false)?;
         }
 
-        // A command's batch counts as lost only after this time.
-        if self.observer.checkers.has_young_unconfirmed_batch(env.now()) {
+        // A leader may be appending a command's batch right now, and no final reader gives it time for that.
+        if self.observer.checkers.has_unconfirmed_batch() {
             self.advance(env, env.now() + ARRIVAL_TIME, &inputs, |_, _| false)?;
         }
         Ok(())
@@ -37,7 +37,7 @@ impl ScenarioRunner {
                 self.observer.cluster.partitions.get(&(partition.topic.to_string(), partition.partition))?;
             let leader = self.scenario.cluster.nodes.iter().find(|node| node.id == state.leader)?;
             let leader = probe.process(&leader.name)?;
-            probe.world()?.behind_requests_of(writer).any(|proc| proc == leader).then_some((writer, leader))
+            probe.world()?.may_have_requests_for(writer, leader).then_some((writer, leader))
         })
     }
 }

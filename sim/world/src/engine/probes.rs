@@ -3,7 +3,7 @@
 use wire::sans_io::Endpoint;
 
 use super::World;
-use crate::ProcId;
+use crate::{ProcId, ProcState};
 
 impl World {
     /// Returns the host, if its name resolves, and the port at which a connection from the host `at` would arrive.
@@ -16,12 +16,11 @@ impl World {
         self.net.resolve(at, self.host_name(of)).is_none()
     }
 
-    /// Returns the processes that may not have handled all requests of a client yet.
-    pub fn behind_requests_of(&self, client: ProcId) -> impl Iterator<Item = ProcId> {
-        let receivers = self.net.receivers_of(client.0).map(|(proc, has_frames)| (ProcId(proc), has_frames));
-        receivers
-            .filter(|(proc, has_frames)| *has_frames || self.waiting_inputs(*proc) > 0)
-            .map(|(proc, _)| proc)
+    /// Returns true if a node may not have handled all requests of a client yet.
+    pub fn may_have_requests_for(&self, client: ProcId, node: ProcId) -> bool {
+        self.net.has_frames_for(client.0, node.0)
+            || self.state(node) == ProcState::Paused
+            || self.node(node).is_some_and(|node| node.has_request_backlog())
     }
 
     /// Returns the number of inputs that wait because a process is busy or paused.

@@ -474,15 +474,16 @@ impl Net {
         conns.insert(index, (id, end.packed));
     }
 
-    /// Returns the processes that have an open connection from `sender`, each with whether frames wait there or are on
-    /// their way. `sender` may have closed its end. Frames behind a blocked link do not count.
-    pub(crate) fn receivers_of(&self, sender: u32) -> impl Iterator<Item = (u32, bool)> {
-        let open =
-            self.conns.iter().filter(move |it| it.ends[0].proc == sender && it.ends[1].state != State::Gone);
-        open.map(|Conn { ends: [_, receiver], pipes: [pipe, _], .. }| {
+    /// Returns true if frames are on their way on a connection that `sender` has opened to `receiver`, and perhaps closed
+    /// since. Frames behind a blocked link do not count.
+    pub(crate) fn has_frames_for(&self, sender: u32, receiver: u32) -> bool {
+        self.conns.iter().any(|Conn { ends: [from, to], pipes: [pipe, _], .. }| {
             let sent = pipe.packets.iter().map(|packet| &packet.payload).chain(&pipe.backlog);
-            let mut coming = sent.filter(|_| pipe.stall.is_none()).chain(&receiver.held);
-            (receiver.proc, coming.any(|payload| matches!(payload, Payload::Frame(_))))
+            let mut coming = sent.filter(|_| pipe.stall.is_none()).chain(&to.held);
+            from.proc == sender
+                && to.proc == receiver
+                && to.state != State::Gone
+                && coming.any(|payload| matches!(payload, Payload::Frame(_)))
         })
     }
 

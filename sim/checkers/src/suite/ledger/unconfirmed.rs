@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reports::ledger::{Removal, Unchecked};
-use world::{ProcId, SimTime};
+use world::ProcId;
 
 use super::earlier::ARRIVAL_TIME;
 use super::{Checkers, LogState, Settlement};
@@ -35,11 +35,10 @@ impl Checkers {
         writers
     }
 
-    /// Returns whether no leader has a batch that a command has sent within the last [`ARRIVAL_TIME`].
-    pub fn has_young_unconfirmed_batch(&mut self, now: SimTime) -> bool {
+    /// Returns whether the leaders lack a batch that a command has sent.
+    pub fn has_unconfirmed_batch(&mut self) -> bool {
         self.place_unconfirmed(|_| true);
-        let mut waiting = self.commands.unconfirmed.values().flat_map(BTreeMap::values).flatten();
-        waiting.any(|(_, ack)| now < ack.at + ARRIVAL_TIME)
+        !self.commands.unconfirmed.is_empty()
     }
 
     /// Gives up on the batches that a leader may change from now on. They stay unchecked.
