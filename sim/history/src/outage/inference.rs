@@ -28,6 +28,8 @@ pub struct Subscription {
     /// The partitions that it assigns to itself.
     pub partitions: Vec<TopicPartition>,
     pub reads_committed: bool,
+    /// True in a rebalance, when a library may discard what arrives. If it does not, its next Fetch ends the waits.
+    pub may_discard: bool,
 }
 
 /// A producer's wait that is part of an outage, and that is known only in hindsight.
@@ -49,6 +51,7 @@ impl Subscription {
             topics: Vec::new(),
             partitions: Vec::new(),
             reads_committed: false,
+            may_discard: false,
         }
     }
 }

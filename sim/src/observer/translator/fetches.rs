@@ -116,6 +116,9 @@ impl Fetches {
                 // A consumer that assigns its partitions itself can commit for a group without being a member.
                 if let Some(member) = self.groups.get_mut(group) {
                     member.must_rejoin = *must_rejoin;
+                    if member.update_rebalance() {
+                        out.push(subscribed(&member.subscription));
+                    }
                 }
             }
             Traffic::Left(group) => self.member(group).left_at = Some(now),
@@ -125,9 +128,7 @@ impl Fetches {
                 for partition in refused {
                     self.own_partitions.entry(partition.clone()).and_modify(|it| *it = FetchState::Hindered);
                 }
-                out.extend(
-                    received.iter().filter(|event| !self.may_discard(event)).cloned().map(Output::Event),
-                );
+                out.extend(received.iter().cloned().map(Output::Event));
             }
             Traffic::Closed(conn) => {
                 self.end_fetch(now, *conn);
@@ -151,6 +152,7 @@ impl Fetches {
             out.extend(member.assign(cluster, group, fetched.into_iter()));
         }
 
+        let read_committed_before = self.own.reads_committed;
         let in_flight = FetchState::InFlight { conn: fetch.conn, broker: fetch.broker };
         for partition in session.iter().filter(|it| !self.groups.values().any(|member| member.reads(it))) {
             self.own_partitions.insert(partition.clone(), in_flight);
@@ -158,9 +160,12 @@ impl Fetches {
             self.has_read_alone = true;
         }
         self.update_own_subscription(out);
+        if self.own.reads_committed != read_committed_before {
+            out.push(subscribed(&self.own));
+        }
         self.sessions.insert(fetch.conn, session);
 
-        // The reason for an offset cannot be seen. With this one, no jump counts as a reset.
+        // The reason for an offset cannot be seen. With `Committed`, no jump is reported as a `reset` outage.
         let reason = ResetReason::Committed;
         for (partition, to) in fetch.offsets.iter().filter(|(_, offset)| *offset >= 0).cloned() {
             out.push(Output::Event(ClientEvent::PositionReset { partition, from: None, to, reason }));
@@ -175,12 +180,6 @@ impl Fetches {
                 *state = FetchState::Idle { since: now, broker };
             }
         }
-    }
-
-    /// In a rebalance, a library may discard what arrives. If it does not, its next Fetch ends the waits.
-    fn may_discard(&self, event: &ClientEvent) -> bool {
-        let ClientEvent::RecordsBuffered { partition, .. } = event else { return false };
-        self.groups.values().any(|it| it.reads(partition) && (it.is_joining || it.must_rejoin))
     }
 
     /// Ends the waits for the consumers that have been closed.
@@ -251,7 +250,14 @@ impl GroupMember {
             }
             self.has_subscribed = true;
         }
+        self.update_rebalance();
         out.push(subscribed(&self.subscription));
+    }
+
+    /// Returns true if a rebalance has begun or ended.
+    fn update_rebalance(&mut self) -> bool {
+        let is_rebalancing = self.is_joining || self.must_rejoin;
+        std::mem::replace(&mut self.subscription.may_discard, is_rebalancing) != is_rebalancing
     }
 
     /// Adds partitions to those that it owns. A program can name any number, so only those that exist count.

@@ -58,8 +58,8 @@ impl<'a> OutsideView<'a> {
 }
 
 impl Diagnosis<'_> {
-    /// Returns true if a process's messages are seen only when they leave it.
-    pub(in crate::outage) fn has_opaque_producer(&self, proc: ProcId) -> bool {
+    /// Returns true for a user's program, whose messages are seen only when they leave it. A stand-in is none.
+    pub(in crate::outage) fn is_declared_program(&self, proc: ProcId) -> bool {
         self.client_of(proc).is_some_and(|client| matches!(client.kind.declared(), ClientKind::Program(_)))
     }
 

@@ -72,6 +72,7 @@ impl Readers {
         reader.reads_committed |= reads_committed;
 
         let member = &mut reader.members[id.index];
+        member.awaits_polled = subscription.may_discard;
         let wants_less = member.topics.iter().any(|topic| !topics.contains(topic))
             || member.partitions.iter().any(|partition| !partitions.contains(partition));
         member.topics.retain(|topic| topics.contains(topic));

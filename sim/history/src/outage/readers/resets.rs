@@ -27,9 +27,15 @@ impl Resets {
 impl Readers {
     /// Handles a position that a consumer has set. Returns true if it makes the reader skip or repeat messages.
     pub(super) fn on_reset(&mut self, member: MemberId, mut reset: LostPosition) -> bool {
+        let is_inferred = self.member_of(reset.proc).is_none();
         let reader = &mut self.readers[member.reader];
         let Some(log) = self.logs.existing(reader.cluster, &reset.partition) else { return false };
         let is_in_log = reset.to <= log.end;
+        // A Fetch beyond the log's end is refused, so it does not show where its sender will read.
+        if is_inferred && !is_in_log {
+            return false;
+        }
+
         let cursor = log.cursor(member.reader, &reset.partition);
         let previous = cursor.position;
         let mut skipped = if is_in_log { cursor.seek(reader, reset.at, reset.to) } else { 0 };

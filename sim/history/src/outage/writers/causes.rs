@@ -77,7 +77,7 @@ impl CauseSearch {
         let now = diagnosis.now;
         let (since, partition) = overdue.unwrap_or((outage.from, None));
         let affected =
-            partition.or(outage.partitions().last().filter(|_| diagnosis.has_opaque_producer(proc)));
+            partition.or(outage.partitions().last().filter(|_| diagnosis.is_declared_program(proc)));
         let mut chain = match (producer, affected) {
             (None, Some(affected)) => diagnosis.opaque_wait(proc, affected, since),
             _ => diagnosis.producer_wait(proc, producer, (since, partition)),
@@ -153,7 +153,7 @@ impl Writer {
         }
 
         // A message that is seen only when it leaves its process can have been due long ago.
-        if producer.is_some() || !diagnosis.has_opaque_producer(proc) {
+        if producer.is_some() || !diagnosis.is_declared_program(proc) {
             self.forget_failures(now);
         }
         self.log_oldest_outages(log);
