@@ -236,9 +236,11 @@ fn unacknowledged_records_are_not_lost_while_they_are_on_their_way() {
                      --producer-props bootstrap.servers=broker-1:9092 acks=0";
     let quota = "kafka-configs --bootstrap-server broker-1:9092 --alter --entity-type clients --entity-default \
                  --add-config producer_byte_rate=20000";
-    let slow_link = json!({ "link": { "from": "lab", "to": "brokers", "latency": "3s" } });
+    let slow_link = |latency| json!({ "link": { "from": "lab", "to": "brokers", "latency": latency } });
 
-    for obstacle in [json!({ "wait": "1s" }), json!({ "command": quota }), slow_link] {
+    for obstacle in
+        [json!({ "wait": "1s" }), json!({ "command": quota }), slow_link("1500ms"), slow_link("3s")]
+    {
         let steps = json!([obstacle, { "wait": "1s" }, { "command": perf_test }]);
         let total = run(&document(json!({}), &[steps])).ledger.total();
         assert_eq!(total, Balance { acknowledged: 300, present: 300, ..Balance::default() }, "{obstacle}");

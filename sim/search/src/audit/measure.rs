@@ -96,10 +96,10 @@ pub fn measure<'a>(
             .map(|(subject, name, topic)| (subject, run.on_reader(&name, topic, gaps.0[&name]))),
     );
 
-    // No topic tells of the messages of the transactional client, or of any after a fault that stops every cluster.
-    let tells_topics = fault.allowed_outage(audit.max_outage).is_some();
-    let is_told = tells_topics && impacts.values().any(|impact| impact.failure.is_some());
-    let has_unchecked = verdict == Verdict::Undecided && !is_told;
+    // Unchecked messages count against the cluster, unless the impact on a topic or a group shows a failure already.
+    let reports_topics = fault.allowed_outage(audit.max_outage).is_some();
+    let is_reported = reports_topics && impacts.values().any(|impact| impact.failure.is_some());
+    let has_unchecked = verdict == Verdict::Undecided && !is_reported;
     let cluster = Impact {
         failure: (violation.is_some() || has_unchecked || ended_early(&outcome))
             .then(|| failure_reason(run.report)),

@@ -363,9 +363,13 @@ impl RunSummary {
 
 /// Returns the faults of a line that names only the verbs that took effect, and not their steps.
 fn fault_steps_by_verb(scenario: &Scenario, counts: Counts, verbs: &BTreeSet<String>) -> Vec<FaultStep> {
-    runner::fault_steps(scenario, &PlannedStep::expand(&scenario.steps), |planned| {
+    let steps = PlannedStep::expand(&scenario.steps);
+    runner::fault_steps(scenario, &steps, |planned| {
         let verb = &planned.step.verb;
-        let has_effect = counts.applied_faults == counts.faults || verbs.contains(verb.kind().word());
+        // If two steps have the verb, the line does not say which of them took effect.
+        let is_only_one = || steps.iter().filter(|it| it.step.verb.kind() == verb.kind()).count() == 1;
+        let has_effect =
+            counts.applied_faults == counts.faults || verbs.contains(verb.kind().word()) && is_only_one();
         runner::injects_fault(scenario, verb).then_some(has_effect)
     })
 }

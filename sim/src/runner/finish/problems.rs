@@ -1,4 +1,5 @@
-//! Lists all that keeps a run from passing. The report makes its checks of that list, and its verdict of the checks.
+//! Lists all that keeps a run from passing. The report
+//! derives its checks from this list, and its verdict from the checks.
 
 use reports::{
     InvariantKind, InvariantOutcome, InvariantReport, Mismatch, Problem, ProblemKind, RunReport, Verdict,
