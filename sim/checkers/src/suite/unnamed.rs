@@ -164,24 +164,23 @@ impl Checkers {
         let Conflict { at, offset, .. } = conflict;
         let (first, second) = conflict.witnesses();
         let partition = self.partition_of(*at);
-        let statement = |Witness { client, broker, at, acks }: &Witness, record: &str| match acks {
-            Some(_) => format!(
-                "broker-{broker} acknowledged {record} of {client} there at {}.",
-                self.format_time(*at)
-            ),
-            None => {
-                format!("{client} fetched {record} there from broker-{broker} at {}.", self.format_time(*at))
-            }
+        let Witness { client, broker, .. } = &**first;
+        let seen = self.format_time(first.at);
+        let earlier = match first.acks {
+            Some(_) => format!("broker-{broker} acknowledged a record of {client} there at {seen}."),
+            None => format!("{client} fetched a record there from broker-{broker} at {seen}."),
         };
-        let later = match second {
-            Some(second) => statement(second, "another record"),
+        let later = match second.map(|it| &**it) {
+            Some(Witness { client, broker, at, .. }) => {
+                format!(
+                    "At {}, broker-{broker} named another record there to {client}.",
+                    self.format_time(*at)
+                )
+            }
             None => "The log has another record there now.".to_owned(),
         };
 
-        let text = format!(
-            "Offset {offset} of {partition} held two records. {} {later}",
-            statement(first, "a record")
-        );
+        let text = format!("Offset {offset} of {partition} held two records. {earlier} {later}");
         Observation::at(Checker::InconsistentOffsets, *offset, text)
             .with(Detail::Witnessed([first].into_iter().chain(second).cloned().collect()))
             .on_partition(&partition.topic, partition.partition)
