@@ -248,6 +248,13 @@ fn unacknowledged_records_are_not_lost_while_they_are_on_their_way() {
 }
 
 #[test]
+fn unacknowledged_records_that_the_last_step_has_lost_are_lost() {
+    let mut document = document(json!({}), &[console_producer(3, "--request-required-acks 0")]);
+    document["topics"][0]["config"] = json!({ "max.message.bytes": 10 });
+    assert_eq!(run(&document).ledger.total(), Balance { acknowledged: 3, lost: 3, ..Balance::default() });
+}
+
+#[test]
 fn a_deletion_does_not_hide_that_unacknowledged_records_never_arrived() {
     let deletion =
         json!([{ "command": "kafka-topics --bootstrap-server broker-1:9092 --delete --topic orders" }]);

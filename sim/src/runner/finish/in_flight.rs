@@ -24,6 +24,8 @@ impl ScenarioRunner {
         // A leader may be appending a command's batch right now, and no final reader gives it time for that.
         if self.observer.checkers.has_unconfirmed_batch() {
             self.advance(env, env.now() + ARRIVAL_TIME, &inputs, |_, _| false)?;
+            // The checkers take their time from events, and a quiet cluster has none.
+            self.observer.checkers.set_time(env.now());
         }
         Ok(())
     }
