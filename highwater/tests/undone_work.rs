@@ -25,7 +25,7 @@ const WAYS: [Way; 5] = [Budget, ClosedPipe, Interrupt, UnreadableInput, NothingT
 
 /// Stands for the options of all reports for CI systems.
 const REPORTS: &str = "REPORTS";
-/// Stands for the port of a running cluster. Its topic `orders` has one message, which no client has fetched.
+/// A placeholder for the port of a running cluster. Its topic `orders` has one message, which no client has fetched.
 const PORT: &str = "PORT";
 /// The exit code with which a shell reports ^C.
 const INTERRUPTED: i32 = 130;

@@ -1,4 +1,4 @@
-//! What the runner has found against a run. [`RunReport::checks`] puts each problem under its check.
+//! The problems that keep a run from passing. [`RunReport::checks`] puts each problem under its check.
 
 use crate::{RunReport, Verdict};
 
@@ -55,7 +55,7 @@ impl RunReport {
         }
     }
 
-    /// Gives the run another verdict, for a reason that lies outside it.
+    /// Overrides the verdict of the run, for a reason that the runner cannot see.
     pub fn overrule(&mut self, verdict: Verdict, reason: String) {
         assert!(verdict != Verdict::Pass, "only its own checks let a run pass");
 

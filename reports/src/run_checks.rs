@@ -204,12 +204,12 @@ fn own_check(report: &RunReport, problem: &Problem) -> Option<Check> {
     }
 }
 
-/// Returns the check of what has ended the run, unless that of a failed step tells it.
+/// Returns the check for the failure that ended the run, unless a failed step's check reports it.
 fn end_check(report: &RunReport) -> Option<Check> {
     const NAME: &str = "the end";
     let Some(verdict) = report.ending() else { return Some(Check::held(NAME)) };
 
-    // Only a second run shows nondeterminism, so no step tells of that.
+    // Only a second run shows nondeterminism, so no step reports it.
     let is_told = verdict != Verdict::Nondeterministic && report.steps.iter().any(StepReport::fails_run);
     let remark = || problem_remark(report, verdict, &report.unsettled.problems[0]);
     (!is_told).then(|| Check::new(NAME, verdict, vec![remark()]))

@@ -293,7 +293,7 @@ fn run(text: &str, seed: u64) -> (Vec<String>, BTreeMap<&'static str, usize>) {
         blame_lost_brokers(side);
     }
     let mut problems = disagreements(&events, &mut agreed);
-    // A power loss can leave a transaction open for ever, and nobody can read the committed records behind it.
+    // A power loss can leave a transaction hanging, which blocks the final read at its first offset.
     let has_hanging_transaction = report.violations.iter().any(|it| it.name == "HangingTransaction");
     if report.verdict != Verdict::Pass && !(report.verdict == Verdict::Undecided && has_hanging_transaction) {
         let broken =

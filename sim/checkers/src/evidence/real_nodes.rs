@@ -31,7 +31,7 @@ pub struct RealNodeEvidence {
     pub logs: BTreeMap<TopicPartition, ReadLog>,
 }
 
-/// What the files of a replica and the events of Highwater's real nodes show about a partition.
+/// A partition's log, from the files of a replica and the events of Highwater's real nodes.
 #[derive(Clone, Debug, Default)]
 pub struct ReadLog {
     /// The offsets that were written while the frames were recorded.

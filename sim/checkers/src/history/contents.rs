@@ -50,7 +50,7 @@ impl Seen {
     }
 }
 
-/// What clients have seen at one offset.
+/// The records that clients have seen at one offset.
 #[derive(Clone, Debug)]
 pub(super) enum Slot {
     One(Seen),
@@ -65,7 +65,7 @@ pub struct Conflict {
     pub offset: i64,
     /// The one that was seen last comes last.
     records: Vec<Seen>,
-    /// What the final read has found there.
+    /// The record that the final read found at this offset.
     in_log: Option<Content>,
 }
 

@@ -46,7 +46,7 @@ pub struct Explanation {
     pub clue: Clue,
 }
 
-/// What a report needs to look up the events behind a finding, where no second run can record them.
+/// Locates the events behind a finding. Real nodes cannot repeat a run to record them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Clue {
     /// This record is no longer in the log.

@@ -15,7 +15,7 @@ use crate::suite::{Checkers, ClientInfo, TransactionalFetch};
 pub enum Translated {
     /// What a simulated client would report.
     Client {
-        /// Tells the event's transaction from those of all programs.
+        /// The key of the event's transaction, which is unique among all programs.
         transaction: Option<usize>,
         /// False if a batch was acknowledged without an offset, or with that of another batch.
         has_own_offset: bool,

@@ -19,7 +19,7 @@ use crate::{Checker, Detail, ExemptionKind, Observation, Violation};
 /// The fetch of a batch that belongs to a transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionalFetch {
-    /// That of the batch.
+    /// The leader epoch in the batch's header.
     pub leader_epoch: i32,
     /// True if the request had `isolation.level=read_committed`.
     pub read_committed: bool,

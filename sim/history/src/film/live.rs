@@ -172,7 +172,8 @@ impl LiveFilm {
 fn add_acked(outages: &mut Outages, proc: ProcId, send: &SendOperation, at: SimTime) {
     outages.watch_messages(proc, &send.process);
     let first = outages.messages(proc).map_or(0, MessageHistory::next_number);
-    let (topic, due) = (send.partition.topic.clone(), send.sent.mono());
+    let topic = send.partition.topic.clone();
+    let due = send.sent.mono();
 
     let made = ClientEvent::MessagesMade { topic, first, count: 1, due, linger: Nanos::ZERO };
     let acked =

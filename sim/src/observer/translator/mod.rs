@@ -52,7 +52,8 @@ impl Translator {
         traffic: &[Traffic],
     ) {
         let Some(world) = event.world else { return };
-        let (now, proc) = (event.sim_event.at, event.proc);
+        let now = event.sim_event.at;
+        let proc = event.proc;
         let program = self.0.entry(proc).or_insert_with(|| ProgramProcess {
             name: event.process.name.clone(),
             cluster: scenario.cluster.id,

@@ -429,7 +429,9 @@ fn make_messages(
 ) -> Arc<[SubmittedMessage]> {
     let mut records = Vec::new();
     for together in messages.chunk_by(|one, next| one.waits_from == next.waits_from) {
-        let (first, count, due) = (*next_number, together.len() as u32, together[0].waits_from.mono());
+        let first = *next_number;
+        let count = together.len() as u32;
+        let due = together[0].waits_from.mono();
         *next_number += u64::from(count);
         records.extend((first..*next_number).map(|number| SubmittedMessage { number, at: due }));
         // Each topic has a linger of its own, which `waits_from` includes.

@@ -1,5 +1,4 @@
-//! Lists all that keeps a run from passing. The report
-//! derives its checks from this list, and its verdict from the checks.
+//! Lists the problems of a run. The report derives its checks from this list, and its verdict from the checks.
 
 use reports::{
     InvariantKind, InvariantOutcome, InvariantReport, Mismatch, Problem, ProblemKind, RunReport, Verdict,

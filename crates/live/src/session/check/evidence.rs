@@ -156,7 +156,7 @@ impl<'a> Evidence<'a> {
         (!undecided.is_empty()).then_some(text).into_iter().collect()
     }
 
-    /// Tells the checkers about the logs.
+    /// Passes the extent and the history of each log to the checkers.
     pub(super) fn report(&self, checkers: &mut Checkers) {
         for (partition, read) in &self.read {
             let unread = ReadPartition::default();

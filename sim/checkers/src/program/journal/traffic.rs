@@ -109,7 +109,8 @@ impl Traffic {
         let refused =
             partitions.iter().filter(|data| data.error.is_error()).map(|data| data.partition.clone());
         let received = partitions.iter().filter_map(|data| {
-            let (partition, offsets) = (data.partition.clone(), data.offsets()?);
+            let offsets = data.offsets()?;
+            let partition = data.partition.clone();
             Some(ClientEvent::RecordsBuffered { partition, epoch: TopicEpoch::UNKNOWN, offsets })
         });
         Traffic::Fetched { conn, refused: refused.collect(), received: received.collect() }

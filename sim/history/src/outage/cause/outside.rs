@@ -34,7 +34,8 @@ impl<'a> OutsideView<'a> {
     pub fn is_out_of_reach(&self, proc: ProcId, at: &TopicPartition) -> bool {
         let Some(leader) = self.diagnosis.leader_of(at) else { return true };
         let world = self.diagnosis.world;
-        let (own, other) = (world.host_of(proc), world.host_of(leader));
+        let own = world.host_of(proc);
+        let other = world.host_of(leader);
         world.links().blocked(own, other)
             || world.links().blocked(other, own)
             || self.diagnosis.unavailable(at).is_some()
