@@ -2,6 +2,18 @@
 
 use crate::sans_io::{Instant, Nanos};
 
+/// Linux lets a sleep end this much after its timeout (`timerslack_ns`).
+pub const TIMER_SLACK: Nanos = Nanos(50_000);
+
+/// Returns how much after its timeout Linux lets `select`, `poll` or `epoll_wait` return (`select_estimate_accuracy`).
+#[inline]
+pub fn select_slack(timeout: Nanos) -> Nanos {
+    const DIVISOR: u64 = 1_000;
+    const MAX_SLACK: Nanos = Nanos::from_millis(100);
+
+    Nanos(timeout.0 / DIVISOR).clamp(TIMER_SLACK, MAX_SLACK)
+}
+
 /// A timeout or a backoff, on the monotonic clock of the process that runs it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timer {

@@ -8,6 +8,7 @@
 //! A client that never sleeps notices each timeout at once. That fits a consumer, whose application keeps polling.
 
 use wire::sans_io::{Instant, Nanos};
+use wire::timer::select_slack;
 
 use super::NetworkClient;
 use super::node::{Node, State};
@@ -15,10 +16,6 @@ use crate::io::Outputs;
 
 /// Java compares whole milliseconds, and a timeout must be exceeded, not only reached.
 const CLOCK_RESOLUTION: Nanos = Nanos::from_millis(1);
-/// Linux lets `select` return later by one part in this many of its timeout (`select_estimate_accuracy`).
-const SLACK_DIVISOR: u64 = 1_000;
-/// Linux's limit for that slack.
-const MAX_SLACK: Nanos = Nanos::from_millis(100);
 
 impl<C> NetworkClient<C> {
     /// Returns the time at which the thread wakes by itself, or `None` if it is awake.
@@ -50,7 +47,7 @@ impl<C> NetworkClient<C> {
         let timeout =
             connecting.map(|node| node.setup_timeout).fold(self.settings.request_timeout, Nanos::min);
 
-        let slack = Nanos(timeout.0 / SLACK_DIVISOR).clamp(CLOCK_RESOLUTION, MAX_SLACK);
+        let slack = select_slack(timeout).max(CLOCK_RESOLUTION);
         self.sleep_until(now + timeout + slack);
     }
 

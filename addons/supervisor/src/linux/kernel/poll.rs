@@ -105,8 +105,9 @@ impl Kernel {
             for (address, result) in results {
                 call.memory.write(address, &result)?;
             }
-            if let Some(deadline) = self.attempt(call).deadline {
-                call.memory.write_words(time, &split(deadline.saturating_sub(self.clock.now()), unit))?;
+            let now = self.clock.now();
+            if let Some(remaining) = self.attempt(call).remaining_nanos(now) {
+                call.memory.write_words(time, &split(remaining, unit))?;
             }
             return Ok(Outcome::Return(ready));
         }

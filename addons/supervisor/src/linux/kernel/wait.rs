@@ -5,6 +5,9 @@
 
 use std::ops::RangeInclusive;
 
+use wire::sans_io::Nanos;
+use wire::timer::{TIMER_SLACK, select_slack};
+
 use super::thread::State;
 use super::time::SECOND;
 use super::{Call, Id, Kernel, Outcome};
@@ -104,6 +107,8 @@ pub struct Attempt {
     /// The time at which the call began to wait.
     pub since: u64,
     pub deadline: Option<u64>,
+    /// By how much `deadline` is later than the program has asked for.
+    pub slack: u64,
     pub follows_wall: bool,
     /// The bytes that a blocking transfer has moved.
     pub progress: usize,
@@ -111,6 +116,13 @@ pub struct Attempt {
     pub woken: bool,
     /// The entries that `poll` has read from the program.
     pub poll_entries: Option<Vec<u8>>,
+}
+
+impl Attempt {
+    /// Returns what is left of the timeout that the program has asked for.
+    pub fn remaining_nanos(&self, now: u64) -> Option<u64> {
+        self.deadline.map(|deadline| deadline.saturating_sub(now + self.slack))
+    }
 }
 
 pub struct Waiting {
@@ -156,7 +168,8 @@ impl Kernel {
         } else if progress > 0 {
             Ok(Outcome::Return(progress as u64))
         } else if is_interrupted && (!is_due || wait.mask.is_some()) {
-            self.interrupt(call, &wait, deadline.map_or(0, |deadline| deadline.saturating_sub(now)))
+            let remaining_nanos = self.attempt(call).remaining_nanos(now);
+            self.interrupt(call, &wait, remaining_nanos.unwrap_or(0))
         } else {
             write_empty_results(call, &wait).and(errno(wait.timeout_errno))
         };
@@ -172,6 +185,7 @@ impl Kernel {
         };
         let thread = self.thread(call.thread);
         thread.empty_polls = if nanos == Some(0) { thread.empty_polls.saturating_add(1) } else { 0 };
+        let slack = nanos.map_or(0, |nanos| slack_of(call, nanos));
         let nanos = nanos.map(|nanos| match (nanos, thread.empty_polls.checked_sub(FREE_POLLS)) {
             (0, None) => 0,
             (0, Some(excess)) => (2_000 << excess.min(16)).min(MAX_BRAKE_NANOS),
@@ -180,9 +194,10 @@ impl Kernel {
         let attempt = self.attempt(call);
         attempt.repeated = true;
         attempt.since = now;
+        attempt.slack = slack;
         attempt.follows_wall = follows_wall;
         // A timeout of centuries means none, and would overflow the world's clock.
-        attempt.deadline = nanos.filter(|&nanos| nanos < 1 << 62).map(|nanos| now + nanos);
+        attempt.deadline = nanos.filter(|&nanos| nanos < 1 << 62).map(|nanos| now + nanos + slack);
     }
 
     /// Ends a call with a restart code, from which the host's kernel makes `EINTR` or a restart as it runs the handler.
@@ -271,6 +286,24 @@ impl Kernel {
                 waiting.deadline = attempt.deadline;
             }
         }
+    }
+}
+
+/// Returns how much later than its timeout a wait ends on Linux.
+///
+/// Programs rely on that. Kafka's `NetworkClient` sleeps for `request.timeout.ms`, and then asks whether that time is
+/// exceeded. If it woke on time, it would sleep once more, and every timeout would take twice as long.
+fn slack_of(call: &Call, nanos: u64) -> u64 {
+    match call.number {
+        _ if nanos == 0 => 0,
+        libc::SYS_poll
+        | libc::SYS_ppoll
+        | libc::SYS_select
+        | libc::SYS_pselect6
+        | libc::SYS_epoll_wait
+        | libc::SYS_epoll_pwait
+        | libc::SYS_epoll_pwait2 => select_slack(Nanos(nanos)).0,
+        _ => TIMER_SLACK.0,
     }
 }
 
