@@ -10,17 +10,12 @@ use wire::error::ErrorCode;
 use wire::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdRequest, InitProducerIdResponse,
 };
-use wire::sans_io::{Instant, Nanos};
+use wire::sans_io::Instant;
 use wire::{Message, Reader};
 
 use crate::ctx::Ctx;
-use crate::lifecycle::{Attempt, Next};
-use crate::net::{Call, CallOutcome, RequestToken};
+use crate::net::{Call, CallOutcome, ChannelId, RequestToken};
 
-/// Timeout of a block request, including retries.
-const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
-/// Backoff after the controller rejected a request.
-const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 /// The only version of AllocateProducerIds.
 const VERSION: i16 = 0;
 const NO_PRODUCER_ID: i64 = -1;
@@ -63,15 +58,15 @@ impl Block {
 pub struct ProducerIds {
     current: Block,
     next: Option<Block>,
-    /// The pending request for the next block.
-    attempt: Option<Attempt>,
+    /// True while the request for the next block has no outcome.
+    is_in_flight: bool,
     /// End of the backoff after a rejected request.
     not_before: Instant,
 }
 
 impl Default for ProducerIds {
     fn default() -> Self {
-        ProducerIds { current: Block::EMPTY, next: None, attempt: None, not_before: Instant(0) }
+        ProducerIds { current: Block::EMPTY, next: None, is_in_flight: false, not_before: Instant(0) }
     }
 }
 
@@ -114,65 +109,28 @@ impl ProducerIds {
 
     /// Requests the next block, unless it is already available, requested, or in backoff.
     fn request_next_block(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
-        if self.next.is_some() || self.attempt.is_some() || self.not_before > ctx.now.mono {
+        if self.next.is_some() || self.is_in_flight || self.not_before > ctx.now.mono {
             return;
         }
-        self.attempt = Some(Attempt::new(ctx.now.mono));
-        self.send_if_due(ctx, broker_epoch);
+
+        self.is_in_flight = true;
+        let request = AllocateProducerIdsRequest { broker_id: ctx.config.node_id, broker_epoch };
+        ctx.net.call_controller(ctx.now, ctx.out, &request, VERSION, Call::AllocateProducerIds);
     }
 
-    fn send_if_due(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
-        let now = ctx.now.mono;
-        let Some(attempt) = &mut self.attempt else { return };
-        if attempt.due().is_none_or(|at| at > now) {
-            return;
-        }
-        match attempt.next(now, ctx.net, Some(RETRY_TIMEOUT)) {
-            Next::Wait => {}
-            // The next InitProducerId triggers a new request.
-            Next::Expired => self.attempt = None,
-            Next::Send(peer) => {
-                let request = AllocateProducerIdsRequest { broker_id: ctx.config.node_id, broker_epoch };
-                let timeout = ctx.config.lifecycle.controller_socket_timeout.min(RETRY_TIMEOUT);
-                let call = Call::AllocateProducerIds;
-                ctx.net.call(ctx.now, ctx.out, peer, &request, VERSION, timeout, call);
-            }
-        }
-    }
+    /// Handles the outcome of a block request. After a failure, the next InitProducerId causes a new request.
+    pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
+        self.is_in_flight = false;
 
-    /// Handles the outcome of a block request.
-    pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64, outcome: CallOutcome) {
-        let now = ctx.now.mono;
-        let Some(attempt) = &mut self.attempt else { return };
-        let CallOutcome::Response { body, version } = outcome else {
-            attempt.failed(now);
-            return self.send_if_due(ctx, broker_epoch);
-        };
-        let response = AllocateProducerIdsResponse::decode(&mut Reader::new(&body), version);
-        if response.as_ref().is_ok_and(|r| r.error_code == ErrorCode::NOT_CONTROLLER.0) {
-            return attempt.not_controller(now);
+        if let CallOutcome::Response { body, version } = outcome
+            && let Ok(response) = AllocateProducerIdsResponse::decode(&mut Reader::new(&body), version)
+            && response.error_code == ErrorCode::NONE.0
+        {
+            self.next = Block::from_response(&response);
         }
-        self.attempt = None;
-        let block = response
-            .ok()
-            .filter(|r| r.error_code == ErrorCode::NONE.0)
-            .as_ref()
-            .and_then(Block::from_response);
-        match block {
-            Some(block) => self.next = Some(block),
-            // The controller does not know this registration yet, or no longer accepts it.
-            None => self.not_before = now + RETRY_BACKOFF,
+        if self.next.is_none() {
+            self.not_before = ctx.now.mono + ctx.net.retry_backoff(ChannelId::Forwarding, 0);
         }
-    }
-
-    /// Returns the time at which [`ProducerIds::on_timer`] must be called next.
-    pub fn deadline(&self) -> Option<Instant> {
-        self.attempt.as_ref().and_then(Attempt::due)
-    }
-
-    /// Retries the pending block request.
-    pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
-        self.send_if_due(ctx, broker_epoch);
     }
 }
 

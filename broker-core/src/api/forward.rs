@@ -1,9 +1,8 @@
 //! Forwarding of requests to the active controller in an Envelope (KIP-590), and automatic creation of topics
 //! named in Metadata requests.
 //!
-//! Follows `ForwardingManager` and `AutoTopicCreationManager`. If there is no active controller, or the
-//! target is no longer active, the Envelope is retried until it expires; the client then gets
-//! REQUEST_TIMED_OUT.
+//! Follows `ForwardingManager` and `AutoTopicCreationManager`. If the channel finds no active controller in
+//! time, the client gets REQUEST_TIMED_OUT.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
@@ -14,7 +13,7 @@ use wire::error::ErrorCode;
 use wire::frame::{RequestHeader, ResponseHeader, encode_request};
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::{CreateTopicsRequest, EnvelopeRequest, EnvelopeResponse};
-use wire::sans_io::{Instant, Nanos};
+use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
@@ -23,13 +22,10 @@ use super::fail;
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::error::ApiError;
-use crate::lifecycle::{Attempt, Next};
 use crate::metadata::{GROUP_TOPIC, MetadataImage, TRANSACTION_TOPIC};
-use crate::net::{Call, CallOutcome, ForwardCall, Peer, RequestToken};
+use crate::net::{Call, CallOutcome, ForwardCall, RequestToken};
 use crate::{Principal, Requester};
 
-/// Maximum time to retry a request (the `NodeToControllerChannelManager` named "forwarding").
-const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
 /// CreateTopics version used for automatic topic creation.
 const CREATE_TOPICS_VERSION: i16 = 7;
 
@@ -62,38 +58,27 @@ impl InternalTopic {
 
 #[derive(Clone)]
 enum Origin {
-    /// A client that is waiting for the response.
-    Client(RequestToken),
+    /// A client that is waiting for the response, and its request with the header.
+    Client(RequestToken, Bytes),
     /// The broker itself, auto-creating these topics.
     AutoCreation(Vec<String>),
-}
-
-#[derive(Clone)]
-struct Pending {
-    origin: Origin,
-    /// The request, header included.
-    data: Bytes,
-    /// The client for which the request is sent. With `None` the broker sends it in its own name, without an
-    /// Envelope.
-    client: Option<Requester>,
-    attempt: Attempt,
 }
 
 /// Tracks the requests that this broker is forwarding to the controller.
 #[derive(Clone, Default)]
 pub struct Forwarder {
-    pending: SortedMap<u64, Pending>,
+    pending: SortedMap<u64, Origin>,
     creating: SortedSet<String>,
     next_id: u64,
-    /// Lower bound on the time of the next attempt.
-    due: Option<Instant>,
 }
 
 impl Forwarder {
     /// Forwards a client's request. `frame` holds its header and body.
     pub fn forward(&mut self, ctx: &mut Ctx<'_>, token: RequestToken, frame: &Rope) {
         let Some(client) = ctx.net.requester(token).cloned() else { return };
-        self.enqueue(ctx, Origin::Client(token), frame.to_bytes(), Some(client));
+        let data = frame.to_bytes();
+        let call = self.track(Origin::Client(token, data.clone()));
+        send_envelope(ctx, &data, &client, call);
     }
 
     /// Sends CreateTopics for those of `names` whose creation is not already in progress. The controller checks the
@@ -137,78 +122,36 @@ impl Forwarder {
             timeout_ms: ctx.config.lifecycle.request_timeout.as_millis() as i32,
             ..CreateTopicsRequest::default()
         };
+        let call = self.track(Origin::AutoCreation(names));
+        let Some(client) = client else {
+            return ctx.net.call_controller(ctx.now, ctx.out, &request, CREATE_TOPICS_VERSION, call);
+        };
+
         let client_id = ctx.config.node_id.to_string();
         let frame = encode_request(CREATE_TOPICS_VERSION, 0, Some(&client_id), &request);
         let frame = frame.expect("topic names fit into a request");
         // Strip the size prefix: the Envelope carries the length of its request.
         let data = frame.slice(4, frame.len() - 4).to_bytes();
-        self.enqueue(ctx, Origin::AutoCreation(names), data, client);
+        send_envelope(ctx, &data, &client, call);
     }
 
-    fn enqueue(&mut self, ctx: &mut Ctx<'_>, origin: Origin, data: Bytes, client: Option<Requester>) {
+    fn track(&mut self, origin: Origin) -> Call {
         let id = self.next_id;
         self.next_id += 1;
-        self.pending.insert(id, Pending { origin, data, client, attempt: Attempt::new(ctx.now.mono) });
-        self.maybe_send(ctx, id);
+        self.pending.insert(id, origin);
+        Call::Forward(ForwardCall { id })
     }
 
-    /// Sends the request if its next attempt is due.
-    fn maybe_send(&mut self, ctx: &mut Ctx<'_>, id: u64) {
-        let now = ctx.now.mono;
-        let Some(pending) = self.pending.get_mut(&id) else { return };
-        if let Some(at) = pending.attempt.due()
-            && at <= now
-        {
-            match pending.attempt.next(now, ctx.net, Some(RETRY_TIMEOUT)) {
-                Next::Send(peer) => send(ctx, id, pending, peer),
-                Next::Expired => return self.complete(ctx, id, Err(ErrorCode::REQUEST_TIMED_OUT)),
-                Next::Wait => {}
-            }
-        }
-        let due = pending.attempt.due();
-        self.arm(due);
-    }
-
-    fn arm(&mut self, due: Option<Instant>) {
-        self.due = match (self.due, due) {
-            (Some(a), Some(b)) => Some(a.min(b)),
-            (a, b) => a.or(b),
-        };
-    }
-
-    /// Handles the outcome of an Envelope request.
+    /// Completes a request. A client gets the controller's response, or an error.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, call: ForwardCall, outcome: CallOutcome) {
-        let Some(pending) = self.pending.get_mut(&call.id) else { return };
-        let CallOutcome::Response { body, version } = outcome else {
-            pending.attempt.failed(ctx.now.mono);
-            return self.maybe_send(ctx, call.id);
+        let (token, request) = match self.pending.remove(&call.id).expect("a request has one outcome") {
+            Origin::Client(token, request) => (token, request),
+            // If a topic was not created, the next request that needs it tries again.
+            Origin::AutoCreation(names) => return self.creating.retain(|name| !names.contains(name)),
         };
-        if pending.client.is_none() {
-            // If the topic was not created, the next request that needs it tries again.
-            return self.complete(ctx, call.id, Ok(Bytes::new()));
-        }
-        let Ok(response) = EnvelopeResponse::decode(&mut Reader::new(&body), version) else {
-            return self.complete(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR));
-        };
-        match ErrorCode(response.error_code) {
-            ErrorCode::NONE => {
-                let data = response.response_data.map(|data| Bytes::copy_from_slice(&data));
-                self.complete(ctx, call.id, data.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR));
-            }
-            ErrorCode::NOT_CONTROLLER => {
-                pending.attempt.not_controller(ctx.now.mono);
-                let due = pending.attempt.due();
-                self.arm(due);
-            }
-            _ => self.complete(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR)),
-        }
-    }
 
-    /// Completes a request by sending the controller's response, or the error, to the client.
-    fn complete(&mut self, ctx: &mut Ctx<'_>, id: u64, result: Result<Bytes, ErrorCode>) {
-        let Some(pending) = self.pending.remove(&id) else { return };
-        match (pending.origin, result) {
-            (Origin::Client(token), Ok(response)) => {
+        match unwrap_envelope(outcome) {
+            Ok(response) => {
                 // The broker enforces the throttle time that the controller returned
                 // (`sendForwardedResponse`).
                 if let Some(throttle) = throttle_time(token, &response) {
@@ -216,36 +159,13 @@ impl Forwarder {
                 }
                 ctx.net.respond_bytes(ctx.out, token, Rope::from(response));
             }
-            (Origin::Client(token), Err(error)) => {
-                let mut body = Reader::from_slice(&pending.data);
+            Err(error) => {
+                let mut body = Reader::from_slice(&request);
                 RequestHeader::decode(&mut body)
                     .expect("the header was decoded before the request was forwarded");
-                let body = pending.data.slice(body.position()..);
+                let body = request.slice(body.position()..);
                 fail(ctx, token, &Rope::from(body), &ApiError::with_default_message(error));
             }
-            (Origin::AutoCreation(names), _) => {
-                for name in &names {
-                    self.creating.remove(name);
-                }
-            }
-        }
-    }
-
-    /// Returns a lower bound on the next time to call [`Forwarder::on_timer`].
-    #[inline]
-    pub fn deadline(&self) -> Option<Instant> {
-        self.due
-    }
-
-    /// Retries the requests that are due.
-    pub fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
-        if self.due.is_none_or(|due| due > ctx.now.mono) {
-            return;
-        }
-        self.due = None;
-        let ids: Vec<u64> = self.pending.keys().copied().collect();
-        for id in ids {
-            self.maybe_send(ctx, id);
         }
     }
 }
@@ -296,22 +216,29 @@ fn creatable_internal_topic(config: &NodeConfig, topic: InternalTopic) -> Creata
     }
 }
 
-fn send(ctx: &mut Ctx<'_>, id: u64, pending: &Pending, to: Peer) {
-    let timeout = ctx.config.lifecycle.controller_socket_timeout.min(RETRY_TIMEOUT);
-    let call = Call::Forward(ForwardCall { id });
-    let Some(client) = &pending.client else {
-        let mut reader = Reader::from_slice(&pending.data);
-        let request = RequestHeader::decode(&mut reader)
-            .and_then(|_| CreateTopicsRequest::decode(&mut reader, CREATE_TOPICS_VERSION))
-            .expect("the broker has encoded this request");
-        return ctx.net.call(ctx.now, ctx.out, to, &request, CREATE_TOPICS_VERSION, timeout, call);
-    };
-    let request = EnvelopeRequest {
-        request_data: Cow::Borrowed(&pending.data),
+/// Sends a request, with its header, in the name of `client`.
+fn send_envelope(ctx: &mut Ctx<'_>, request: &[u8], client: &Requester, call: Call) {
+    let envelope = EnvelopeRequest {
+        request_data: Cow::Borrowed(request),
         request_principal: Some(encode_principal(&client.principal).into()),
         client_host_address: encode_host(&client.host).into(),
     };
-    ctx.net.call(ctx.now, ctx.out, to, &request, 0, timeout, call);
+    ctx.net.call_controller(ctx.now, ctx.out, &envelope, 0, call);
+}
+
+/// Returns the response inside an Envelope, or the error for the client.
+fn unwrap_envelope(outcome: CallOutcome) -> Result<Bytes, ErrorCode> {
+    let (body, version) = match outcome {
+        CallOutcome::Response { body, version } => (body, version),
+        CallOutcome::TimedOut => return Err(ErrorCode::REQUEST_TIMED_OUT),
+        CallOutcome::Disconnected => return Err(ErrorCode::UNKNOWN_SERVER_ERROR),
+    };
+    match EnvelopeResponse::decode(&mut Reader::new(&body), version) {
+        Ok(EnvelopeResponse { error_code: 0, response_data: Some(data) }) => {
+            Ok(Bytes::copy_from_slice(&data))
+        }
+        _ => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
+    }
 }
 
 /// Returns the throttle time of a controller response. In the APIs subject to the controller mutation quota

@@ -12,15 +12,16 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{Message, Reader, Request, Uuid};
 
-use super::{Attempt, Next, backoff};
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::metadata::feature;
-use crate::net::{Call, CallOutcome, LifecycleCall, Peer};
+use crate::net::{Call, CallOutcome, ChannelId, LifecycleCall};
 
 /// Maximum time that a controlled shutdown waits for the controller's approval (`KafkaBroker.shutdown`).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Nanos = Nanos::from_secs(300);
+/// How long the replicas of a starting broker wait for its registration before they start without it.
+const START_GRACE: Nanos = Nanos::from_millis(500);
 
 /// Lifecycle state of a broker (Kafka's `BrokerState`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,18 +100,17 @@ pub struct BrokerLifecycle {
     next_at: Option<Instant>,
     /// True if the state changed while a request was in flight, so the next request must be sent immediately.
     send_immediately: bool,
-    attempt: Option<(LifecycleCall, Attempt)>,
+    is_in_flight: bool,
+    /// The end of [`START_GRACE`], until it has passed.
+    grace_ends: Option<Instant>,
     registration_deadline: Instant,
     shutdown_deadline: Option<Instant>,
     heartbeat_interval: Nanos,
-    session_timeout: Nanos,
-    request_timeout: Nanos,
 }
 
 impl BrokerLifecycle {
     /// Creates the lifecycle of a newly started broker, which registers immediately.
     pub fn new(config: &NodeConfig, identity: Identity, now: Instant) -> BrokerLifecycle {
-        let session_timeout = config.controller.session_timeout;
         BrokerLifecycle {
             identity,
             state: BrokerState::Starting,
@@ -124,12 +124,11 @@ impl BrokerLifecycle {
             offline: SortedMap::new(),
             next_at: Some(now),
             send_immediately: false,
-            attempt: None,
+            is_in_flight: false,
+            grace_ends: Some(now + START_GRACE),
             registration_deadline: now + config.lifecycle.registration_timeout,
             shutdown_deadline: None,
             heartbeat_interval: config.lifecycle.heartbeat_interval,
-            session_timeout,
-            request_timeout: Nanos(session_timeout.0 / 2).min(config.lifecycle.controller_socket_timeout),
         }
     }
 
@@ -147,9 +146,9 @@ impl BrokerLifecycle {
         self.last_error.is_error().then_some(self.last_error)
     }
 
-    /// Returns true if the start waits for a retry, usually because the previous process still has its session.
+    /// Returns true if the start takes long, usually because the previous process still has its session.
     pub fn is_start_delayed(&self) -> bool {
-        self.state == BrokerState::Starting && self.failures > 0
+        self.state == BrokerState::Starting && (self.failures > 0 || self.grace_ends.is_none())
     }
 
     /// Returns true from [`Progress::CaughtUp`] until [`BrokerLifecycle::set_ready_to_unfence`].
@@ -200,16 +199,18 @@ impl BrokerLifecycle {
         if self.state == BrokerState::ShuttingDown {
             return None;
         }
-        let communication = match &self.attempt {
-            Some((_, attempt)) => attempt.due(),
-            None => self.next_at,
-        };
         let registration = (!self.ever_registered).then_some(self.registration_deadline);
         let report_deadline = match self.offline.is_empty() {
             true => None,
             false => self.next_report_deadline(),
         };
-        Instant::soonest([communication, registration, self.shutdown_deadline, report_deadline])
+        Instant::soonest([
+            self.next_at,
+            self.grace_ends,
+            registration,
+            self.shutdown_deadline,
+            report_deadline,
+        ])
     }
 
     /// Returns the earliest deadline for reporting a failed log directory to the controller.
@@ -234,37 +235,19 @@ impl BrokerLifecycle {
         if let Some((id, _)) = self.offline.iter().find(|(_, d)| !d.reported && d.report_deadline <= now) {
             return Some(Progress::DirectoryFailureUnreported(*id));
         }
-        if self.attempt.is_none() && self.next_at.is_some_and(|at| at <= now) {
-            self.next_at = None;
-            let call = if self.registered { LifecycleCall::Heartbeat } else { LifecycleCall::Register };
-            self.attempt = Some((call, Attempt::new(now)));
+
+        self.grace_ends.take_if(|at| *at <= now);
+        if self.next_at.take_if(|at| *at <= now).is_some() {
+            self.is_in_flight = true;
+            match self.registered {
+                true => self.send_heartbeat(ctx, metadata_offset),
+                false => self.send_registration(ctx),
+            }
         }
-        self.send_if_due(ctx, metadata_offset);
         None
     }
 
-    /// Sends the pending request if it is due.
-    fn send_if_due(&mut self, ctx: &mut Ctx<'_>, metadata_offset: i64) {
-        let now = ctx.now.mono;
-        let Some((call, attempt)) = &mut self.attempt else { return };
-        if attempt.due().is_none_or(|at| at > now) {
-            return;
-        }
-        let call = *call;
-        match attempt.next(now, ctx.net, Some(Nanos(self.session_timeout.0 / 2))) {
-            Next::Wait => {}
-            Next::Expired => {
-                self.attempt = None;
-                self.schedule_after_failure(ctx);
-            }
-            Next::Send(peer) if call == LifecycleCall::Heartbeat => {
-                self.send_heartbeat(ctx, peer, metadata_offset)
-            }
-            Next::Send(peer) => self.send_registration(ctx, peer),
-        }
-    }
-
-    fn send_registration(&self, ctx: &mut Ctx<'_>, to: Peer) {
+    fn send_registration(&self, ctx: &mut Ctx<'_>) {
         let config = ctx.config;
         let listeners = config.advertised.iter().filter(|l| !l.controller).map(|l| Listener {
             name: l.name.as_str().into(),
@@ -290,10 +273,10 @@ impl BrokerLifecycle {
             previous_broker_epoch: self.identity.previous_broker_epoch.unwrap_or(-1),
             ..BrokerRegistrationRequest::default()
         };
-        self.send(ctx, to, &request, LifecycleCall::Register);
+        send(ctx, &request, LifecycleCall::Register);
     }
 
-    fn send_heartbeat(&self, ctx: &mut Ctx<'_>, to: Peer, metadata_offset: i64) {
+    fn send_heartbeat(&self, ctx: &mut Ctx<'_>, metadata_offset: i64) {
         let request = BrokerHeartbeatRequest {
             broker_id: ctx.config.node_id,
             broker_epoch: self.epoch,
@@ -303,13 +286,7 @@ impl BrokerLifecycle {
             offline_log_dirs: self.offline.keys().copied().collect(),
             ..BrokerHeartbeatRequest::default()
         };
-        self.send(ctx, to, &request, LifecycleCall::Heartbeat);
-    }
-
-    fn send<'r, R: Request<'r>>(&self, ctx: &mut Ctx<'_>, to: Peer, request: &R, call: LifecycleCall) {
-        let version = latest_version::<R>();
-        let call = Call::Lifecycle(call);
-        ctx.net.call(ctx.now, ctx.out, to, request, version, self.request_timeout, call);
+        send(ctx, &request, LifecycleCall::Heartbeat);
     }
 
     /// Handles the outcome of a registration or heartbeat request.
@@ -318,16 +295,17 @@ impl BrokerLifecycle {
         ctx: &mut Ctx<'_>,
         call: LifecycleCall,
         outcome: CallOutcome,
-        metadata_offset: i64,
     ) -> Option<Progress> {
         let now = ctx.now.mono;
-        let expected = self.attempt.as_mut().filter(|(pending, _)| *pending == call);
-        let (_, attempt) = expected?;
+        if !core::mem::take(&mut self.is_in_flight) {
+            // The broker has stopped meanwhile.
+            return None;
+        }
         let CallOutcome::Response { body, version } = outcome else {
-            attempt.failed(now);
-            self.send_if_due(ctx, metadata_offset);
+            self.schedule_after_failure(ctx);
             return None;
         };
+
         let mut reader = Reader::new(&body);
         let decoded = match call {
             LifecycleCall::Register => {
@@ -336,15 +314,10 @@ impl BrokerLifecycle {
             _ => BrokerHeartbeatResponse::decode(&mut reader, version).map(LifecycleResponse::Heartbeat),
         };
         let Ok(decoded) = decoded else {
-            self.attempt = None;
             self.schedule_after_failure(ctx);
             return None;
         };
-        if decoded.error() == ErrorCode::NOT_CONTROLLER {
-            attempt.not_controller(now);
-            return None;
-        }
-        self.attempt = None;
+
         let previous = core::mem::replace(&mut self.last_error, decoded.error());
         if decoded.error().is_error() {
             if call == LifecycleCall::Register && previous != decoded.error() {
@@ -416,14 +389,15 @@ impl BrokerLifecycle {
             ctx.event(|| Event::ControlledShutdownCompleted { granted });
         }
         self.state = BrokerState::ShuttingDown;
-        self.attempt = None;
+        self.is_in_flight = false;
         self.next_at = None;
         self.shutdown_deadline = None;
+        ctx.net.shut_down_channel(ctx.now, ctx.out, ChannelId::Heartbeat);
         Progress::MayStop { granted }
     }
 
     fn schedule_at(&mut self, now: Instant) {
-        if self.attempt.is_some() {
+        if self.is_in_flight {
             self.send_immediately = true;
         } else {
             self.next_at = Some(now);
@@ -436,10 +410,7 @@ impl BrokerLifecycle {
     }
 
     fn schedule_after_failure(&mut self, ctx: &mut Ctx<'_>) {
-        let wait = match ctx.config.release.has_heartbeat_backoff {
-            true => backoff::after_failures(self.failures, self.session_timeout, ctx.rng),
-            false => self.heartbeat_interval,
-        };
+        let wait = ctx.net.retry_backoff(ChannelId::Heartbeat, self.failures);
         self.failures = self.failures.saturating_add(1);
 
         // Always wait after a failure, even if an immediate request was scheduled.
@@ -470,7 +441,8 @@ impl LifecycleResponse {
     }
 }
 
-/// Returns the latest stable version of a request.
-pub(super) fn latest_version<'r, R: Request<'r>>() -> i16 {
-    R::KEY.info().stable().map_or(R::MAX_VERSION, |range| range.max)
+/// Sends the latest stable version of a request to the controller.
+pub(super) fn send<'r, R: Request<'r>>(ctx: &mut Ctx<'_>, request: &R, call: LifecycleCall) {
+    let version = R::KEY.info().stable().map_or(R::MAX_VERSION, |range| range.max);
+    ctx.net.call_controller(ctx.now, ctx.out, request, version, Call::Lifecycle(call));
 }

@@ -2,14 +2,11 @@
 //! shutdown.
 //!
 //! [`BrokerLifecycle`] follows `BrokerLifecycleManager`, [`ControllerRegistrar`] follows `ControllerRegistrationManager`
-//! (KIP-631, KIP-919). Both talk to the active controller over a connection of their own, also when the controller is
+//! (KIP-631, KIP-919). Both talk to the active controller over a channel of their own, also when the controller is
 //! in the same node.
 
-mod backoff;
 mod broker;
 mod controller;
-mod to_controller;
 
 pub use broker::{BrokerLifecycle, BrokerState, Identity, Progress};
 pub use controller::ControllerRegistrar;
-pub(crate) use to_controller::{Attempt, Next};

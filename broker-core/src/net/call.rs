@@ -1,8 +1,8 @@
-//! Outbound requests: destination, connection class, originating component and outcome.
+//! Outbound requests: destination, channel, originating component and outcome.
 
 use wire::Rope;
-use wire::sans_io::ConnError;
 
+use super::ChannelId;
 use crate::metadata::TopicIdPartition;
 
 /// Another node. Endpoints of voters come from the configuration, and those of brokers from the metadata
@@ -13,27 +13,6 @@ pub enum Peer {
     Broker(i32),
     /// A controller, at its controller listener.
     Controller(i32),
-}
-
-/// Class of an outbound connection. As in Kafka, each class has its own connection to a peer, which avoids
-/// head-of-line blocking between classes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ConnClass {
-    /// The quorum (`KafkaNetworkChannel`).
-    Raft,
-    /// A replica fetcher (`BrokerBlockingSender`).
-    Fetcher,
-    /// AlterPartition (`AlterPartitionManager`).
-    AlterPartition,
-    /// Registration and heartbeats (`BrokerLifecycleManager`).
-    Lifecycle,
-    /// Client requests forwarded to the active controller (`ForwardingManager`), and requests for producer
-    /// ids.
-    Forwarding,
-    /// Verification of transactions with their coordinators (`AddPartitionsToTxnManager`).
-    Verification,
-    /// Transaction markers (`TransactionMarkerChannelManager`).
-    Markers,
 }
 
 /// The component that sent a request, with the state that it needs to handle the outcome.
@@ -55,16 +34,19 @@ pub enum Call {
 }
 
 impl Call {
-    /// Returns the class of connection that carries this request.
-    pub fn class(&self) -> ConnClass {
+    /// Returns the channel that carries this request.
+    #[inline(always)]
+    pub fn channel(&self) -> ChannelId {
         match self {
-            Call::Raft(_) => ConnClass::Raft,
-            Call::Fetcher(_) => ConnClass::Fetcher,
-            Call::AlterPartition(_) => ConnClass::AlterPartition,
-            Call::Lifecycle(_) => ConnClass::Lifecycle,
-            Call::Forward(_) | Call::AllocateProducerIds => ConnClass::Forwarding,
-            Call::Verify(_) => ConnClass::Verification,
-            Call::Transaction(_) => ConnClass::Markers,
+            Call::Raft(_) => ChannelId::Quorum,
+            Call::Fetcher(call) => ChannelId::Fetcher { leader: call.leader },
+            Call::AlterPartition(AlterPartitionCall::AlterPartition) => ChannelId::AlterPartition,
+            Call::AlterPartition(AlterPartitionCall::AssignReplicasToDirs) => ChannelId::DirectoryAssignments,
+            Call::Lifecycle(LifecycleCall::Register | LifecycleCall::Heartbeat) => ChannelId::Heartbeat,
+            Call::Lifecycle(LifecycleCall::RegisterController) => ChannelId::ControllerRegistration,
+            Call::Forward(_) | Call::AllocateProducerIds => ChannelId::Forwarding,
+            Call::Verify(_) => ChannelId::Verification,
+            Call::Transaction(_) => ChannelId::Markers,
         }
     }
 }
@@ -140,9 +122,11 @@ pub struct ForwardCall {
     pub(crate) id: u64,
 }
 
-/// Identifies an in-flight verification.
+/// Identifies the in-flight verifications of one coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct VerifyCall(pub(crate) u32);
+pub struct VerifyCall {
+    pub(crate) coordinator: i32,
+}
 
 /// Context of an in-flight WriteTxnMarkers request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,11 +134,11 @@ pub struct TransactionCall {
     /// The coordinator's partition.
     pub(crate) partition: i32,
     pub(crate) coordinator_epoch: i32,
-    /// The broker that the request was sent to.
-    pub(crate) leader: i32,
+    /// Numbers the requests of that partition.
+    pub(crate) id: u64,
 }
 
-/// Outcome of a request. It is delivered to the sender exactly once, unless the node stops first.
+/// Outcome of a request. It is delivered to the sender exactly once, unless its channel is shut down first.
 #[derive(Clone, Debug)]
 pub enum CallOutcome {
     /// A response arrived. Decode `body` with `version`.
@@ -164,9 +148,8 @@ pub enum CallOutcome {
         /// API version of the request and the response.
         version: i16,
     },
-    /// The request timed out, and its connection was closed.
+    /// The channel to the controller has repeated the request until its limit. The controller may have handled it.
     TimedOut,
-    /// The connection failed or was lost before the response arrived. The peer may still have handled the
-    /// request.
-    Disconnected(ConnError),
+    /// The connection failed, or the peer did not respond in time. The peer may still have handled the request.
+    Disconnected,
 }

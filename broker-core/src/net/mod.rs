@@ -3,8 +3,8 @@
 //!
 //! Inbound connections follow `SocketServer`: a connection is muted while one of its requests is being
 //! handled, later frames wait in a short queue, and the driver is paused when that queue is full or responses
-//! back up. Outbound connections follow `NetworkClient`: there is one per peer and [`ConnClass`], opened on
-//! demand and kept open, with correlation ids, request timeouts and exponential reconnect backoff.
+//! back up. Each outbound request belongs to a `channel`, and `channel_table` has the timeouts and retries of all
+//! channels.
 //!
 //! No work here is proportional to the number of connections, except when a timer is due. The deadline is a lower bound:
 //! it may fire early, never late.
@@ -13,6 +13,9 @@ mod amendment;
 mod authenticator;
 mod authorization;
 mod call;
+mod channel;
+mod channel_table;
+mod connection;
 mod inbound;
 mod outbound;
 mod security;
@@ -20,27 +23,28 @@ mod throttle;
 mod token;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{BuildHasherDefault, Hasher};
 
 use hashbrown::HashMap;
-use wire::backoff::Backoff;
-use wire::frame::{encode_any_response, encode_request, encode_response, encode_response_at};
+use wire::frame::{encode_any_response, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
-use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::{DueSet, SortedMap};
-use wire::{ApiKey, EncodeError, Message, Request, Rope};
+use wire::{ApiKey, EncodeError, Message, Rope};
 
 pub(crate) use amendment::{Amendment, Changes};
 pub(crate) use authenticator::is_valid_api_versions;
 pub(crate) use authorization::WriteGrants;
 pub use call::{
-    AlterPartitionCall, Call, CallOutcome, ConnClass, FetchCall, ForwardCall, LifecycleCall, Peer, RaftCall,
+    AlterPartitionCall, Call, CallOutcome, FetchCall, ForwardCall, LifecycleCall, Peer, RaftCall,
     TransactionCall, VerifyCall,
 };
 pub(crate) use call::{FetchCallKind, RaftApi};
+pub use channel_table::ChannelId;
+pub(crate) use connection::{API_VERSIONS_VERSION, api_versions_request};
 pub use token::{EnvelopeToken, RequestToken};
 
 use crate::Rng;
@@ -49,8 +53,9 @@ use crate::denial::DenialLog;
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
 use crate::quota::clients::ClientQuotas;
+use channel::Channel;
+use channel_table::Policy;
 use inbound::Inbound;
-use outbound::Channel;
 
 /// Deterministic hasher for connection ids. They are sequential, so one multiplication spreads them well.
 #[derive(Clone, Copy, Default)]
@@ -81,7 +86,7 @@ struct Conns {
 #[derive(Clone)]
 enum Conn {
     In(Inbound),
-    Out(Peer, ConnClass),
+    Out(ChannelId, Peer),
 }
 
 impl Conns {
@@ -147,17 +152,16 @@ pub struct Net {
     conns: Conns,
     /// Unmuted inbound connections that have a queued frame.
     ready: VecDeque<ConnId>,
-    channels: BTreeMap<(Peer, ConnClass), Channel>,
+    channels: SortedMap<ChannelId, Channel>,
+    fetcher_policy: Policy,
     endpoints: SortedMap<Peer, Endpoint>,
     outcomes: VecDeque<(Call, CallOutcome)>,
-    active_controller: Option<i32>,
-    node_id: i32,
+    active_controller: Option<Peer>,
     max_idle: Option<Nanos>,
-    setup_timeout: Backoff,
-    /// Draws the jitter of `setup_timeout`, which decides when each node returns after a long network partition.
+    /// Draws the jitter of the channels, which decides when each node returns after a long network partition.
     jitter: Box<Rng>,
-    /// Lower bound on the next request timeout, end of a backoff, or deadline of an authentication.
-    calls_due: Option<Instant>,
+    /// Lower bound on the time at which a channel wakes or an authentication expires.
+    calls_due: Instant,
     /// Lower bound on the next idle timeout.
     idle_due: Option<Instant>,
     quotas: ClientQuotas,
@@ -183,7 +187,12 @@ impl Net {
         Net {
             conns: Conns::default(),
             ready: VecDeque::new(),
-            channels: BTreeMap::new(),
+            channels: ChannelId::PERMANENT
+                .into_iter()
+                .map(|id| (id, Channel::new(id, Policy::of(id, config))))
+                .collect(),
+            // The fetchers of all leaders have the same row.
+            fetcher_policy: Policy::of(ChannelId::Fetcher { leader: config.node_id }, config),
             endpoints: own
                 .into_iter()
                 .chain(voters)
@@ -191,14 +200,9 @@ impl Net {
                 .collect(),
             outcomes: VecDeque::new(),
             active_controller: None,
-            node_id: config.node_id,
             max_idle: config.connections_max_idle,
-            setup_timeout: Backoff {
-                initial: config.connection_setup_timeout,
-                max: config.connection_setup_timeout_max,
-            },
             jitter,
-            calls_due: None,
+            calls_due: Instant::NEVER,
             idle_due: None,
             quotas: ClientQuotas::new(config),
             amends_responses: false,
@@ -220,21 +224,6 @@ impl Net {
 
     pub fn endpoint(&self, peer: Peer) -> Option<&Endpoint> {
         self.endpoints.get(&peer)
-    }
-
-    /// Returns the peer and the class of an outbound connection.
-    pub(crate) fn channel_of(&self, conn: ConnId) -> Option<(Peer, ConnClass)> {
-        if let Conn::Out(peer, class) = self.conns.get(conn)? { Some((*peer, *class)) } else { None }
-    }
-
-    /// Returns the active controller according to this node's quorum state.
-    pub fn active_controller(&self) -> Option<Peer> {
-        self.active_controller.map(Peer::Controller)
-    }
-
-    /// Records a change of the quorum leader. `None` means that it is unknown.
-    pub fn set_active_controller(&mut self, leader: Option<i32>) {
-        self.active_controller = leader;
     }
 
     // --- inbound requests
@@ -399,7 +388,7 @@ impl Net {
         let reason = reason.into();
         let peer = match &state {
             Conn::In(inbound) => String::from(inbound.host()),
-            Conn::Out(peer, _) => self.endpoints.get(peer).map(|e| alloc::format!("{e}")).unwrap_or_default(),
+            Conn::Out(_, peer) => self.endpoints.get(peer).map(|e| alloc::format!("{e}")).unwrap_or_default(),
         };
         out.items.push(Output::Close { conn, reason: reason.clone() });
         out.event(|| Event::ConnectionRefused { peer, reason });
@@ -424,7 +413,7 @@ impl Net {
                     false => Received::Nothing,
                 }
             }
-            Some(&mut Conn::Out(peer, class)) => self.on_response(now, out, conn, (peer, class), payload),
+            Some(&mut Conn::Out(id, peer)) => self.on_response(now, out, (id, peer), payload),
             None => Received::Nothing,
         }
     }
@@ -451,7 +440,7 @@ impl Net {
         }
     }
 
-    pub fn on_closed(&mut self, now: Now, conn: ConnId, reason: ConnError) {
+    pub fn on_closed(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
         if let Some(inbound) = self.conns.inbound(conn)
             && inbound.on_disconnect()
         {
@@ -460,145 +449,14 @@ impl Net {
             }
             return;
         }
-        if let Some(Conn::Out(peer, class)) = self.conns.remove(conn) {
-            self.on_connection_lost((peer, class), now.mono, reason);
+        if let Some(Conn::Out(id, peer)) = self.conns.remove(conn) {
+            self.fail_connection(now.mono, out, (id, peer), "the peer has closed the connection");
         }
-    }
-
-    /// Handles the establishment of an outbound connection.
-    pub fn on_connected(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
-        let Some(&mut Conn::Out(peer, class)) = self.conns.get_mut(conn) else { return };
-        let mechanism = self.mechanism_for(peer);
-        if let Some(channel) = self.channels.get_mut(&(peer, class)) {
-            channel.on_connected(now.mono, conn, mechanism, out);
-        }
-        self.arm_idle(now.mono);
-    }
-
-    // --- outbound requests
-
-    /// Sends a request over the connection for the call's class, connecting first if needed. The outcome is
-    /// delivered exactly once. Several requests may be in flight, and responses arrive in order.
-    #[allow(clippy::too_many_arguments, reason = "hot path, and every argument has a distinct type")]
-    pub fn call<'r, R: Request<'r>>(
-        &mut self,
-        now: Now,
-        out: &mut Outputs,
-        to: Peer,
-        request: &R,
-        version: i16,
-        timeout: Nanos,
-        call: Call,
-    ) {
-        self.call_with(now, out, to, (R::KEY, version), timeout, call, |correlation_id, client_id| {
-            encode_request(version, correlation_id, Some(client_id), request)
-                .unwrap_or_else(|e| panic!("cannot encode a {} request: {e}", R::KEY))
-        });
-    }
-
-    /// Like [`Net::call`], but `encode` builds the size-prefixed frame from the correlation id and this
-    /// node's client id.
-    #[allow(clippy::too_many_arguments, reason = "as above")]
-    pub fn call_with(
-        &mut self,
-        now: Now,
-        out: &mut Outputs,
-        to: Peer,
-        api: (ApiKey, i16),
-        timeout: Nanos,
-        call: Call,
-        encode: impl FnOnce(i32, &str) -> Rope,
-    ) {
-        let key = (to, call.class());
-        let node_id = self.node_id;
-        let channel = self.channels.entry(key).or_insert_with(|| Channel::new(key.1, node_id));
-        if channel.send(now.mono, out, api, now.mono + timeout, call, encode) {
-            return self.arm_calls(Some(now.mono + timeout));
-        }
-        let due = channel.next_due();
-        if channel.wants_connection(now.mono) {
-            self.maybe_connect(now.mono, out, key);
-        }
-        self.arm_calls(due);
-    }
-
-    /// Closes the connection of one class to a peer. Its pending requests fail as disconnected.
-    #[cold]
-    #[inline(never)]
-    pub fn disconnect(&mut self, now: Now, out: &mut Outputs, to: Peer, class: ConnClass) {
-        let Some(channel) = self.channels.get_mut(&(to, class)) else { return };
-        let conn = channel.conn();
-        channel.fail_all(ConnError::Closed, &mut self.outcomes);
-        channel.reset(now.mono);
-        if let Some(conn) = conn {
-            self.conns.remove(conn);
-            out.items.push(Output::Close { conn, reason: "no longer needed".into() });
-        }
-    }
-
-    /// Returns the next outcome of a request that ended without a response.
-    pub fn next_outcome(&mut self) -> Option<(Call, CallOutcome)> {
-        self.outcomes.pop_front()
     }
 
     /// Returns true if no outcome and no request is waiting to be handled.
     pub fn is_drained(&self) -> bool {
         self.outcomes.is_empty() && self.ready.is_empty()
-    }
-
-    #[inline(always)]
-    fn on_response(
-        &mut self,
-        now: Now,
-        out: &mut Outputs,
-        conn: ConnId,
-        key: (Peer, ConnClass),
-        frame: &mut Rope,
-    ) -> Received {
-        let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
-        if channel.session.as_ref().is_some_and(|session| session.expects(frame)) {
-            self.on_sasl_response(now, out, conn, key, frame);
-            return Received::Nothing;
-        }
-        match channel.on_response(now.mono, frame) {
-            Ok((call, version)) => Received::Response { call, version },
-            Err(reason) => {
-                self.close(out, conn, reason);
-                self.on_connection_lost(key, now.mono, ConnError::Closed);
-                Received::Nothing
-            }
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn on_connection_lost(&mut self, key: (Peer, ConnClass), now: Instant, reason: ConnError) {
-        let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
-        channel.on_connection_lost(now, reason, &mut self.outcomes);
-        let due = channel.next_due();
-        self.arm_calls(due);
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn maybe_connect(&mut self, now: Instant, out: &mut Outputs, key: (Peer, ConnClass)) {
-        let channel = self.channels.get_mut(&key).expect("the caller created or looked up the channel");
-        if !channel.wants_connection(now) {
-            return;
-        }
-        match self.endpoints.get(&key.0) {
-            Some(endpoint) => {
-                let conn = out.next_conn();
-                out.items.push(Output::Connect { conn, to: endpoint.clone() });
-                channel.on_connecting(now, conn, self.setup_timeout, &mut self.jitter);
-                self.conns.insert(conn, Conn::Out(key.0, key.1));
-            }
-            // The endpoint is unknown. Failing immediately would make a caller that retries immediately spin,
-            // so the requests fail at the end of the backoff, unless the endpoint is known by then.
-            None => channel.on_unknown_endpoint(now, &mut self.outcomes),
-        }
-        let due = channel.next_due();
-        self.arm_calls(due);
     }
 
     // --- time
@@ -612,34 +470,20 @@ impl Net {
     #[inline(always)]
     pub fn due(&self) -> Instant {
         let throttled = self.throttled.first().map(|(until, _)| *until);
-        self.calls_due.unwrap_or(Instant::NEVER).or_sooner(self.idle_due).or_sooner(throttled)
+        self.calls_due.or_sooner(self.idle_due).or_sooner(throttled)
     }
 
     /// Expires requests, reconnects after backoffs, closes idle connections, and unmutes clients whose
     /// throttle time has elapsed.
     pub fn on_timer(&mut self, now: Now, out: &mut Outputs) {
         self.end_throttles(now.mono);
-        if self.calls_due.is_some_and(|due| due <= now.mono) {
-            self.expire_calls(now.mono, out);
+        if self.calls_due <= now.mono {
+            self.calls_due = Instant::NEVER;
+            self.expire_authentications(now.mono, out);
+            self.wake_channels(now.mono, out);
         }
         if self.idle_due.is_some_and(|due| due <= now.mono) {
             self.close_idle(now.mono, out);
-        }
-    }
-
-    fn expire_calls(&mut self, now: Instant, out: &mut Outputs) {
-        self.calls_due = None;
-        self.expire_authentications(now, out);
-        let keys: Vec<_> = self.channels.keys().copied().collect();
-        for key in keys {
-            let channel = self.channels.get_mut(&key).expect("the key was collected from `channels` above");
-            if let Some(conn) = channel.expire(now, &mut self.outcomes) {
-                self.conns.remove(conn);
-                out.items.push(Output::Close { conn, reason: "a request timed out".into() });
-            }
-            self.maybe_connect(now, out, key);
-            let due = self.channels.get(&key).and_then(Channel::next_due);
-            self.arm_calls(due);
         }
     }
 
@@ -651,11 +495,7 @@ impl Net {
         for (id, conn) in self.conns.slots.iter().flatten() {
             let last_active = match conn {
                 Conn::In(inbound) => inbound.last_active(),
-                Conn::Out(peer, class @ (ConnClass::Raft | ConnClass::Fetcher)) => {
-                    self.channels.get(&(*peer, *class)).map(Channel::last_active)
-                }
-                // Connections to the controller have no idle timeout (`Selector.NO_IDLE_TIMEOUT_MS`).
-                Conn::Out(..) => None,
+                Conn::Out(channel, peer) => self.channels.get(channel).and_then(|it| it.idle_since(*peer)),
             };
             let Some(last_active) = last_active else { continue };
             let expiry = last_active + max_idle;
@@ -665,13 +505,13 @@ impl Net {
                 next = Some(next.map_or(expiry, |n| n.min(expiry)));
             }
         }
-        for id in idle {
-            if let Some(Conn::Out(peer, class)) = self.conns.remove(id)
-                && let Some(channel) = self.channels.get_mut(&(peer, class))
-            {
-                channel.reset(now);
+        for conn in idle {
+            const REASON: &str = "idle for connections.max.idle.ms";
+            if let Some(owner) = self.channel_of(conn) {
+                self.fail_connection(now, out, owner, REASON);
+            } else if self.conns.remove(conn).is_some() {
+                out.items.push(Output::Close { conn, reason: REASON.into() });
             }
-            out.items.push(Output::Close { conn: id, reason: "idle for connections.max.idle.ms".into() });
         }
         self.idle_due = match next {
             None if !self.conns.index.is_empty() => Some(now + max_idle),
@@ -680,10 +520,7 @@ impl Net {
     }
 
     fn arm_calls(&mut self, due: Option<Instant>) {
-        self.calls_due = match (self.calls_due, due) {
-            (Some(a), Some(b)) => Some(a.min(b)),
-            (a, b) => a.or(b),
-        };
+        self.calls_due = self.calls_due.or_sooner(due);
     }
 
     fn arm_idle(&mut self, now: Instant) {

@@ -6,12 +6,12 @@ use alloc::sync::Arc;
 
 use rand_core::{Rng as _, SeedableRng};
 use wire::Rope;
-use wire::sans_io::{ConnError, ConnId, Instant, Now};
+use wire::sans_io::{ConnId, Instant, Now};
 use wire::security::{Login, Mechanism, SessionContext};
 use wire::sorted::DueSet;
 
 use super::authenticator::{Authenticator, Environment, Verdict};
-use super::{Conn, ConnClass, Net, Peer, RequestToken};
+use super::{ChannelId, Conn, Net, Peer, RequestToken};
 use crate::config::{SaslConfig, SecurityConfig};
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
@@ -166,8 +166,8 @@ impl Net {
     /// Returns the kind of listener to which an outbound connection leads.
     pub fn destination(&self, conn: ConnId) -> Option<Listener> {
         match self.conns.get(conn)? {
-            Conn::Out(Peer::Broker(_), _) => Some(Listener::Broker),
-            Conn::Out(Peer::Controller(_), _) => Some(Listener::Controller),
+            Conn::Out(_, Peer::Broker(_)) => Some(Listener::Broker),
+            Conn::Out(_, Peer::Controller(_)) => Some(Listener::Controller),
             Conn::In(_) => None,
         }
     }
@@ -179,37 +179,49 @@ impl Net {
         login.as_ref().map(Login::mechanism)
     }
 
-    /// Handles a response of the exchange on an outbound connection. After a failure, the channel's requests fail as
-    /// disconnected, and their senders retry.
-    #[cold]
+    /// Handles a frame of an outbound connection if it belongs to the login, and returns true then. After a rejected
+    /// login, the connection's requests fail, and their senders retry.
     #[inline(never)]
-    pub(super) fn on_sasl_response(
+    pub(super) fn handle_sasl_response(
         &mut self,
         now: Now,
         out: &mut Outputs,
-        conn: ConnId,
-        key: (Peer, ConnClass),
+        (id, peer): (ChannelId, Peer),
         frame: &Rope,
-    ) {
-        let Sasl { rng, broker_login, controller_login, .. } = &mut **self.sasl.as_mut().expect(ENABLED);
-        let (login, id) = match key.0 {
-            Peer::Broker(id) => (broker_login, id),
-            Peer::Controller(id) => (controller_login, id),
+    ) -> bool {
+        let (connection, _) = self.channels.get_mut(&id).expect("a socket has a channel").connection(peer);
+        let conn = connection.conn().expect("a frame has arrived on the connection");
+        let Some(session) = connection.session.as_mut().filter(|session| session.expects(frame)) else {
+            return false;
         };
-        let login = login.as_mut().expect("only a channel with a login has a session");
+
+        let Sasl { rng, broker_login, controller_login, .. } = &mut **self.sasl.as_mut().expect(ENABLED);
+        let (login, node) = match peer {
+            Peer::Broker(node) => (broker_login, node),
+            Peer::Controller(node) => (controller_login, node),
+        };
+        let login = login.as_mut().expect("only a connection with a login has a session");
         let cx = SessionContext { now: now.mono, login, fill_random: &mut |bytes| rng.fill_bytes(bytes) };
-        let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
-        let session = channel.session.as_mut().expect("the channel expected this response");
+
         match session.on_response(cx, frame) {
-            Ok(frames) => out.items.extend(frames.into_iter().map(|frame| Output::Send { conn, frame })),
+            Ok(frames) => {
+                out.items.extend(frames.into_iter().map(|frame| Output::Send { conn, frame }));
+                if session.is_authenticated() {
+                    let (channel, mut io) = self.channel(now.mono, out, id);
+                    let (connection, policy) = channel.connection(peer);
+                    connection.on_authenticated(&mut io, policy);
+                    channel.poll(&mut io);
+                }
+            }
             Err(error) => {
-                let endpoint = self.endpoints.get(&key.0).map(|at| format!(" ({at})")).unwrap_or_default();
-                let text = format!("Connection to node {id}{endpoint} failed authentication due to: {error}");
+                connection.has_failed_authentication = true;
+                let endpoint = self.endpoints.get(&peer).map(|at| format!(" ({at})")).unwrap_or_default();
+                let text =
+                    format!("Connection to node {node}{endpoint} failed authentication due to: {error}");
                 out.event(|| Event::Warning { text });
-                self.conns.remove(conn);
-                out.items.push(Output::Close { conn, reason: "authentication failed".into() });
-                self.on_connection_lost(key, now.mono, ConnError::Closed);
+                self.fail_connection(now.mono, out, (id, peer), "authentication failed");
             }
         }
+        true
     }
 }

@@ -38,7 +38,7 @@ use crate::event::Event;
 use crate::io::{Input, Listener, Output, Outputs};
 use crate::lifecycle::{BrokerLifecycle, BrokerState, ControllerRegistrar, Progress};
 use crate::metadata::{CoordinatorTopics, ImageDelta, MetadataImage};
-use crate::net::{Call, CallOutcome, ConnClass, LifecycleCall, Net, Peer, Received};
+use crate::net::{Call, CallOutcome, ChannelId, LifecycleCall, Net, Peer, Received};
 use crate::producer_ids::ProducerIds;
 use crate::raft::Raft;
 use crate::replica::ReplicaManager;
@@ -204,8 +204,8 @@ impl Node {
         self.config.security.of(self.net.destination(conn)?).tls.as_ref()
     }
 
-    /// Returns the peer and the purpose of a connection that this node has opened.
-    pub fn outbound_channel(&self, conn: ConnId) -> Option<(Peer, ConnClass)> {
+    /// Returns the channel and the peer of a connection that this node has opened.
+    pub fn outbound_channel(&self, conn: ConnId) -> Option<(ChannelId, Peer)> {
         self.net.channel_of(conn)
     }
 
@@ -338,8 +338,6 @@ impl Core {
         let Some(broker) = &self.broker else { return soonest };
         soonest
             .or_sooner(broker.lifecycle.deadline())
-            .or_sooner(broker.forwarder.deadline())
-            .or_sooner(broker.producer_ids.deadline())
             .or_sooner(broker.transactions.deadline())
             .or_sooner(broker.groups.deadline())
     }
@@ -405,8 +403,8 @@ impl Core {
                 self.on_accepted(ctx, conn, listener, peer, principal)
             }
             Input::Connected { conn } => ctx.net.on_connected(ctx.now, ctx.out, conn),
-            Input::ConnectFailed { conn, reason } | Input::Closed { conn, reason } => {
-                ctx.net.on_closed(ctx.now, conn, reason);
+            Input::ConnectFailed { conn, .. } | Input::Closed { conn, .. } => {
+                ctx.net.on_closed(ctx.now, ctx.out, conn);
             }
             Input::Oversized { conn, announced } => self.on_oversized(ctx, conn, announced),
             Input::Shutdown => self.start_shutdown(ctx),
@@ -464,12 +462,6 @@ impl Core {
         }
         let offset = self.image.offset;
         let Some(broker) = &mut self.broker else { return };
-        if due(broker.forwarder.deadline()) {
-            broker.forwarder.on_timer(ctx);
-        }
-        if due(broker.producer_ids.deadline()) {
-            broker.producer_ids.on_timer(ctx, broker.lifecycle.epoch());
-        }
         if due(broker.replicas.deadline()) {
             broker.replicas.on_timer(ctx, &self.image);
             self.follow_metadata(ctx);
@@ -501,7 +493,6 @@ impl Core {
     /// Routes the outcome of an outgoing request to the component that sent it.
     #[inline(never)]
     fn on_call_outcome(&mut self, ctx: &mut Ctx<'_>, call: Call, outcome: CallOutcome) {
-        let offset = self.image.offset;
         match (call, &mut self.broker, &mut self.controller) {
             (Call::Raft(call), _, _) => self.raft.handle_outcome(ctx, call, outcome),
             (Call::Fetcher(call), Some(broker), _) => {
@@ -519,13 +510,13 @@ impl Core {
                 transactions.handle_outcome(ctx, replicas, &self.image, call, outcome);
             }
             (Call::AllocateProducerIds, Some(broker), _) => {
-                broker.producer_ids.handle_outcome(ctx, broker.lifecycle.epoch(), outcome);
+                broker.producer_ids.handle_outcome(ctx, outcome);
             }
             (Call::Lifecycle(LifecycleCall::RegisterController), _, Some(role)) => {
                 role.registrar.handle_outcome(ctx, outcome);
             }
             (Call::Lifecycle(call), Some(broker), _) => {
-                let progress = broker.lifecycle.handle_outcome(ctx, call, outcome, offset);
+                let progress = broker.lifecycle.handle_outcome(ctx, call, outcome);
                 self.on_lifecycle_progress(ctx, progress);
             }
             (call, ..) => unreachable!("{call:?} was sent by a role that this node does not have"),

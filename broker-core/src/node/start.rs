@@ -4,7 +4,7 @@
 //! refuses the registration for seconds. Meanwhile the broker recovers its logs, and its followers fetch with the broker
 //! epoch -1, which leaders accept. Its listeners stay closed.
 //!
-//! A registration that succeeds takes only milliseconds, so here the replicas wait for the first attempt.
+//! A registration that succeeds takes only milliseconds, so here the replicas wait that long for it, and start only once.
 
 use super::Core;
 use crate::ctx::Ctx;

@@ -74,7 +74,7 @@ impl Core {
             stopping.phase = ShutdownPhase::Quorum;
         }
         if let Some(role) = &mut self.controller {
-            role.registrar.stop();
+            role.registrar.stop(ctx);
         }
         self.raft.shutdown(ctx);
     }

@@ -99,15 +99,6 @@ pub(super) fn read_update_voter(request: &m::UpdateRaftVoterRequest<'_>) -> Requ
 
 // --- building requests and responses
 
-/// Builds the request that the leader sends to a node before adding it as a voter.
-pub(super) fn api_versions() -> m::ApiVersionsRequest<'static> {
-    m::ApiVersionsRequest {
-        client_software_name: Cow::Borrowed("apache-kafka-java"),
-        client_software_version: Cow::Borrowed("4.3.1"),
-        ..Default::default()
-    }
-}
-
 impl<'a> MessageWriter<'a> {
     pub(super) fn add_voter<'r>(&self, add: &'r AddVoter, timeout_ms: i32) -> m::AddRaftVoterRequest<'r> {
         use m::add_raft_voter_request::Listener;

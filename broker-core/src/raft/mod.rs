@@ -295,7 +295,7 @@ impl Raft {
                     self.learn_endpoint(id, host, port)
                 })
             }
-            CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
+            CallOutcome::TimedOut | CallOutcome::Disconnected => None,
         };
         self.on_input(&mut Io::from_ctx(ctx), Input::Response(call, response));
         self.send_effects(ctx);

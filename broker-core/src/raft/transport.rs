@@ -8,10 +8,10 @@ use wire::sans_io::Nanos;
 use wire::{ApiKey, Message, Reader, Rope};
 
 use super::Api;
-use super::change_rpc::{self, read_api_versions_response, read_update_voter_response};
+use super::change_rpc::{read_api_versions_response, read_update_voter_response};
 use super::rpc::{self, MessageWriter, Request, Response};
 use crate::ctx::Ctx;
-use crate::net::{Call, Peer, RaftCall, RequestToken};
+use crate::net::{API_VERSIONS_VERSION, Call, Peer, RaftCall, RequestToken, api_versions_request};
 
 /// Sends the response to a peer's request, in the request's version.
 pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response, w: &MessageWriter<'_>) {
@@ -91,35 +91,30 @@ pub(super) fn send(
 ) {
     let (now, to, owner) = (ctx.now, Peer::Controller(peer), Call::Raft(call));
     match request {
-        Request::Vote(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.vote(request_body), 2, timeout, owner)
-        }
+        Request::Vote(request_body) => ctx.net.call(now, ctx.out, to, &w.vote(request_body), 2, owner),
         Request::BeginQuorumEpoch(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.begin_quorum_epoch(request_body), 1, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &w.begin_quorum_epoch(request_body), 1, owner);
         }
         Request::EndQuorumEpoch(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.end_quorum_epoch(request_body), 1, timeout, owner)
+            ctx.net.call(now, ctx.out, to, &w.end_quorum_epoch(request_body), 1, owner)
         }
-        Request::Fetch(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.fetch(request_body), 18, timeout, owner)
-        }
+        Request::Fetch(request_body) => ctx.net.call(now, ctx.out, to, &w.fetch(request_body), 18, owner),
         Request::FetchSnapshot(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.fetch_snapshot(request_body), 1, timeout, owner)
+            ctx.net.call(now, ctx.out, to, &w.fetch_snapshot(request_body), 1, owner)
         }
         Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
         Request::AddVoter(request_body) => {
             let ms = timeout.as_millis().min(i32::MAX as u64) as i32;
-            ctx.net.call(now, ctx.out, to, &w.add_voter(request_body, ms), 1, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &w.add_voter(request_body, ms), 1, owner);
         }
         Request::RemoveVoter(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.remove_voter(request_body), 0, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &w.remove_voter(request_body), 0, owner);
         }
         Request::UpdateVoter(request_body) => {
-            ctx.net.call(now, ctx.out, to, &w.update_voter(request_body), 0, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &w.update_voter(request_body), 0, owner);
         }
-        // Up to version 3, a node omits features whose minimum level is 0, such as kraft.version.
         Request::ApiVersions => {
-            ctx.net.call(now, ctx.out, to, &change_rpc::api_versions(), 4, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &api_versions_request(), API_VERSIONS_VERSION, owner);
         }
     }
 }

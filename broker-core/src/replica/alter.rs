@@ -1,15 +1,15 @@
 //! ISR changes, which the leader proposes and the controller commits (KIP-497, KIP-841, KIP-903).
 //!
 //! A broker has at most one AlterPartition request in flight; proposals made in the meantime are batched into
-//! the next. A proposal is retried until the controller responds or newer metadata supersedes it. Follows
+//! the next. The channel repeats a request until a controller responds. Follows
 //! Kafka's `AlterPartitionManager` and `Partition.submitAlterPartition`.
 
 use alloc::vec::Vec;
 use wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use wire::messages::alter_partition_response::PartitionData as Decision;
 use wire::messages::{AlterPartitionRequest, AlterPartitionResponse};
-use wire::sans_io::{Instant, Nanos};
-use wire::sorted::SortedMap;
+use wire::sans_io::Instant;
+use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Message, Reader, Uuid};
 
 use super::ReplicaManager;
@@ -18,12 +18,10 @@ use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::event::{Event, Peer};
 use crate::metadata::MetadataImage;
-use crate::net::{AlterPartitionCall, Call, CallOutcome};
+use crate::net::{AlterPartitionCall, Call, CallOutcome, ChannelId};
 
 /// The first version with broker epochs (KIP-903).
 const ALTER_PARTITION_VERSION: i16 = 3;
-/// Backoff after a top-level failure of the request.
-const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 
 /// A proposal in the in-flight request.
 #[derive(Clone, Copy, Debug)]
@@ -58,11 +56,14 @@ impl ReplicaManager {
 
     /// Proposes removing lagging followers from their ISRs. Runs every half of `replica.lag.time.max.ms`.
     pub(super) fn shrink_isrs(&mut self, ctx: &mut Ctx<'_>) {
+        // Kafka refuses a second proposal for a partition while the first has no response, even in a new leader epoch.
+        let awaited: SortedSet<PartitionIx> =
+            self.alter.in_flight.iter().flatten().map(|sent| sent.ix).collect();
         for ix in self.table.indexes() {
             let partition = self.table.get(ix);
             let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { continue };
             let leaving = view.out_of_sync(self.node_id, ctx.now.mono);
-            if !leaving.is_empty() {
+            if !leaving.is_empty() && !awaited.contains(&ix) {
                 for follower in view.followers.iter().filter(|follower| leaving.contains(&follower.id)) {
                     let Some(timer) = follower.lag_timer(view.max_lag) else { continue };
                     ctx.out.event(|| Event::TimerExpired { peer: Peer::Follower(follower.id), timer });
@@ -89,10 +90,6 @@ impl ReplicaManager {
     #[cold]
     #[inline(never)]
     fn send_proposals(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(controller) = ctx.net.active_controller() else {
-            self.alter.retry_at = Some(ctx.now.mono + RETRY_BACKOFF);
-            return;
-        };
         let mut request = AlterPartitionRequest {
             broker_id: self.node_id,
             broker_epoch: self.broker_epoch,
@@ -137,9 +134,8 @@ impl ReplicaManager {
             return;
         }
         self.alter.in_flight = Some(sent);
-        let timeout = ctx.config.lifecycle.controller_socket_timeout;
         let call = Call::AlterPartition(AlterPartitionCall::AlterPartition);
-        ctx.net.call(ctx.now, ctx.out, controller, &request, ALTER_PARTITION_VERSION, timeout, call);
+        ctx.net.call_controller(ctx.now, ctx.out, &request, ALTER_PARTITION_VERSION, call);
     }
 
     /// Handles the outcome of an AlterPartition or AssignReplicasToDirs request.
@@ -164,13 +160,7 @@ impl ReplicaManager {
         outcome: CallOutcome,
     ) {
         let sent = self.alter.in_flight.take().expect("an outcome implies a request in flight");
-        let response = match &outcome {
-            CallOutcome::Response { body, version } => {
-                let bytes = body.clone();
-                decode(&bytes, *version)
-            }
-            CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
-        };
+        let response = decode(outcome);
         match response {
             Some(response) => {
                 for sent in sent {
@@ -184,7 +174,8 @@ impl ReplicaManager {
                 }
             }
             None => {
-                self.alter.retry_at = Some(ctx.now.mono + RETRY_BACKOFF);
+                self.alter.retry_at =
+                    Some(ctx.now.mono + ctx.net.retry_backoff(ChannelId::AlterPartition, 0));
                 sent.into_iter().for_each(|sent| self.retry_proposal(sent));
             }
         }
@@ -269,15 +260,8 @@ impl ReplicaManager {
 }
 
 /// Decodes the response. Returns `None` if the entire request failed and must be retried.
-fn decode(body: &wire::Rope, version: i16) -> Option<AlterPartitionResponse> {
-    let mut reader = Reader::new(body);
-    let response = AlterPartitionResponse::decode(&mut reader, version).ok()?;
-    if response.error_code != 0 {
-        return None;
-    }
-    // The active controller has changed, so resend all proposals.
-    let not_controller = response.topics.iter().flat_map(|t| &t.partitions);
-    let not_controller =
-        not_controller.into_iter().any(|p| ErrorCode(p.error_code) == ErrorCode::NOT_CONTROLLER);
-    (!not_controller).then_some(response)
+fn decode(outcome: CallOutcome) -> Option<AlterPartitionResponse> {
+    let CallOutcome::Response { body, version } = outcome else { return None };
+    let response = AlterPartitionResponse::decode(&mut Reader::new(&body), version).ok()?;
+    (response.error_code == 0).then_some(response)
 }

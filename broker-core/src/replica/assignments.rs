@@ -12,16 +12,13 @@ use super::ReplicaManager;
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
-use crate::net::{AlterPartitionCall, Call, CallOutcome};
+use crate::net::{AlterPartitionCall, Call, CallOutcome, ChannelId};
 
 const VERSION: i16 = 0;
 /// Maximum number of assignments per request.
 const MAX_ASSIGNMENTS: usize = 2_250;
 /// Delay for batching assignments.
 const DISPATCH_DELAY: Nanos = Nanos::from_millis(100);
-/// The backoff after the first failure, which doubles up to `MAX_BACKOFF`.
-const FIRST_BACKOFF: Nanos = Nanos::from_millis(200);
-const MAX_BACKOFF: Nanos = Nanos::from_secs(10);
 
 /// Assignments that the controller has not yet confirmed.
 #[derive(Clone, Debug, Default)]
@@ -84,9 +81,6 @@ impl ReplicaManager {
         if self.assignments.pending.is_empty() {
             return;
         }
-        let Some(controller) = ctx.net.active_controller() else {
-            return self.schedule_assignments_retry(ctx);
-        };
         let sent: Vec<(TopicIdPartition, Uuid)> =
             self.assignments.pending.iter().take(MAX_ASSIGNMENTS).map(|(id, dir)| (*id, *dir)).collect();
         let mut request = AssignReplicasToDirsRequest {
@@ -115,15 +109,14 @@ impl ReplicaManager {
             topic.partitions.push(PartitionData { partition_index: id.partition });
         }
         self.assignments.in_flight = Some(sent);
-        let timeout = ctx.config.lifecycle.controller_socket_timeout;
         let call = Call::AlterPartition(AlterPartitionCall::AssignReplicasToDirs);
-        ctx.net.call(ctx.now, ctx.out, controller, &request, VERSION, timeout, call);
+        ctx.net.call_controller(ctx.now, ctx.out, &request, VERSION, call);
     }
 
-    fn schedule_assignments_retry(&mut self, ctx: &Ctx<'_>) {
-        let backoff = FIRST_BACKOFF.0.saturating_mul(2_u64.saturating_pow(self.assignments.failures));
-        self.assignments.failures += 1;
-        self.assignments.send_at = Some(ctx.now.mono + Nanos(backoff.min(MAX_BACKOFF.0)));
+    fn schedule_assignments_retry(&mut self, ctx: &mut Ctx<'_>) {
+        let pause = ctx.net.retry_backoff(ChannelId::DirectoryAssignments, self.assignments.failures);
+        self.assignments.failures = self.assignments.failures.saturating_add(1);
+        self.assignments.send_at = Some(ctx.now.mono + pause);
     }
 
     /// Handles the outcome of an AssignReplicasToDirs request.

@@ -22,7 +22,7 @@ use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::{MetadataImage, TopicIdPartition};
-use crate::net::{Call, CallOutcome, ConnClass, FetchCall, FetchCallKind, Peer};
+use crate::net::{Call, CallOutcome, ChannelId, FetchCall, FetchCallKind, Peer};
 
 /// A replica's fetch position at the time of the request.
 #[derive(Clone, Copy, Debug)]
@@ -134,7 +134,7 @@ impl ReplicaManager {
         self.fetchers.leader_of.clear();
         self.fetchers.to_send.clear();
         for (leader, _) in core::mem::take(&mut self.fetchers.by_leader) {
-            ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
+            ctx.net.shut_down_channel(ctx.now, ctx.out, ChannelId::Fetcher { leader });
         }
         self.fetchers.update_deadline();
     }
@@ -174,7 +174,7 @@ impl ReplicaManager {
         if fetcher.len == 0 {
             self.fetchers.by_leader.remove(&leader);
             self.fetchers.update_deadline();
-            return ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
+            return ctx.net.shut_down_channel(ctx.now, ctx.out, ChannelId::Fetcher { leader });
         }
         if fetcher.in_flight || fetcher.blocking_ops > 0 {
             return;
@@ -208,9 +208,8 @@ impl ReplicaManager {
         }
         fetcher.in_flight = true;
         let call = Call::Fetcher(FetchCall { leader, fetcher_id: fetcher.id, kind: FetchCallKind::Records });
-        let timeout = self.settings.socket_timeout;
-        let (to, api) = (Peer::Broker(leader), (ApiKey::Fetch, fetch_codec::VERSION));
-        ctx.net.call_with(ctx.now, ctx.out, to, api, timeout, call, |correlation_id, client_id| {
+        let (to, api) = (Some(Peer::Broker(leader)), (ApiKey::Fetch, fetch_codec::VERSION));
+        ctx.net.call_with(ctx.now, ctx.out, to, api, call, |correlation_id, client_id| {
             fetch_codec::encode(correlation_id, client_id, &params, &fetcher.request_partitions, &forgotten)
         });
         if had_timer {
@@ -285,7 +284,7 @@ impl ReplicaManager {
         let fetcher = self.fetchers.get_by_call(call).expect("the caller looked up the fetcher");
         let response = match outcome {
             CallOutcome::Response { body, version } => fetch_codec::decode(body, *version).ok(),
-            CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
+            CallOutcome::TimedOut | CallOutcome::Disconnected => None,
         };
         let Some(response) = response else {
             fetcher.reset_session(true);

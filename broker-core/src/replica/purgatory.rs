@@ -7,14 +7,14 @@
 
 use alloc::collections::VecDeque;
 use wire::sans_io::Instant;
-use wire::sorted::DueSet;
+use wire::sorted::{DueSet, SortedMap};
 
 use super::append::DelayedProduce;
 use super::delete_records::DelayedDelete;
 use super::produce::HeldProduce;
 use super::session::ContextIx;
 use super::slab::Slab;
-use super::verify::PendingVerification;
+use super::verify::{CoordinatorQueue, PendingVerification};
 
 /// A delayed operation with a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +34,7 @@ pub(super) struct Purgatory {
     pub deletes: Slab<DelayedDelete>,
     /// Requests that wait for the verification of their transaction.
     pub verifications: Slab<PendingVerification>,
+    pub verification_queues: SortedMap<i32, CoordinatorQueue>,
     pub timeouts: DueSet<(Instant, DelayedOp)>,
     /// Produce requests that arrived before a new leader's epoch was durable, in order.
     pub held: VecDeque<HeldProduce>,

@@ -29,6 +29,10 @@ impl<T> Slab<T> {
         }
     }
 
+    pub(super) fn get(&self, key: u32) -> Option<&T> {
+        self.slots.get(key as usize)?.as_ref()
+    }
+
     pub(super) fn get_mut(&mut self, key: u32) -> Option<&mut T> {
         self.slots.get_mut(key as usize)?.as_mut()
     }

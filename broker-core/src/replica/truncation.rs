@@ -153,8 +153,8 @@ impl ReplicaManager {
             }],
             ..ListOffsetsRequest::default()
         };
-        let (to, timeout) = (Peer::Broker(call.leader), self.settings.socket_timeout);
-        ctx.net.call(ctx.now, ctx.out, to, &request, LIST_OFFSETS_VERSION, timeout, Call::Fetcher(call));
+        let to = Peer::Broker(call.leader);
+        ctx.net.call(ctx.now, ctx.out, to, &request, LIST_OFFSETS_VERSION, Call::Fetcher(call));
     }
 
     #[cold]

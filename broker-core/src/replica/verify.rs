@@ -5,18 +5,20 @@
 //! also adds the partition to the transaction; for older producers it checks that their AddPartitionsToTxn
 //! came first. A successful verification is valid only as long as the log's `VerificationGuard` is.
 //!
-//! Follows Kafka's `ReplicaManager.handleProduceAppend` and `AddPartitionsToTxnManager`. Kafka batches
-//! verifications while a request to the coordinator is in flight; here each has its own request.
+//! Follows Kafka's `ReplicaManager.handleProduceAppend` and `AddPartitionsToTxnManager`. While a request to a
+//! coordinator is in flight, further verifications for it are collected for the next one.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 use smallvec::SmallVec;
 use wire::batch::{BatchHeader, HEADER_LEN};
 use wire::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use wire::sans_io::{Instant, Nanos};
+use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message as _, Reader, Rope};
 
 use super::ReplicaManager;
@@ -40,6 +42,8 @@ const VERSION: i16 = 5;
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(20);
 /// `add.partitions.to.txn.retry.backoff.max.ms`: after this time the error is returned to the producer.
 const RETRY_TIMEOUT: Nanos = Nanos::from_millis(100);
+
+const KEPT: &str = "a verification is kept until its single outcome";
 
 /// Error returned to the producer when verification fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,6 +103,35 @@ impl PendingVerification {
             && matches!(self.waiter, VerificationWaiter::Produce { .. })
             && now.since(self.since) < RETRY_TIMEOUT
     }
+
+    fn to_request(&self) -> AddPartitionsToTxnTransaction<'_> {
+        let mut topics: Vec<AddPartitionsToTxnTopic<'_>> = Vec::new();
+        for entry in &self.partitions {
+            match topics.iter_mut().find(|topic| *topic.name == *entry.topic) {
+                Some(topic) => topic.partitions.push(entry.index),
+                None => topics.push(AddPartitionsToTxnTopic {
+                    name: Cow::Borrowed(&entry.topic),
+                    partitions: vec![entry.index],
+                }),
+            }
+        }
+
+        AddPartitionsToTxnTransaction {
+            transactional_id: Cow::Borrowed(&self.transaction.id),
+            producer_id: self.transaction.producer_id,
+            producer_epoch: self.transaction.producer_epoch,
+            verify_only: self.transaction.operation != SupportedOperation::AddPartition,
+            topics,
+        }
+    }
+}
+
+/// The verifications for one coordinator, by their index in the purgatory.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CoordinatorQueue {
+    in_flight: Vec<u32>,
+    /// At most one for each transactional id, because the response tells them apart by that id.
+    waiting: SortedMap<String, u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -291,29 +324,42 @@ impl ReplicaManager {
         let Some(coordinator) = coordinator else {
             return self.complete_verification(ctx, image, op, &|_, _| ErrorCode::COORDINATOR_NOT_AVAILABLE);
         };
-        let mut topics: Vec<AddPartitionsToTxnTopic<'_>> = Vec::new();
-        for entry in &pending.partitions {
-            match topics.iter_mut().find(|topic| *topic.name == *entry.topic) {
-                Some(topic) => topic.partitions.push(entry.index),
-                None => topics.push(AddPartitionsToTxnTopic {
-                    name: Cow::Borrowed(&entry.topic),
-                    partitions: vec![entry.index],
-                }),
-            }
+
+        let epoch = transaction.producer_epoch;
+        let queue = self.purgatory.verification_queues.get_or_default(coordinator);
+        if let Some(earlier) = queue.waiting.insert(transaction.id.clone(), op) {
+            let earlier_transaction = &self.purgatory.verifications.get_mut(earlier).expect(KEPT).transaction;
+            let (loser, error) = match epoch.cmp(&earlier_transaction.producer_epoch) {
+                // The producer has repeated its request.
+                Ordering::Equal => (earlier, ErrorCode::NETWORK_EXCEPTION),
+                Ordering::Greater => (earlier, ErrorCode::INVALID_PRODUCER_EPOCH),
+                Ordering::Less => {
+                    queue.waiting.insert(earlier_transaction.id.clone(), earlier);
+                    (op, ErrorCode::INVALID_PRODUCER_EPOCH)
+                }
+            };
+            self.complete_verification(ctx, image, loser, &|_, _| error);
         }
+        self.send_waiting_verifications(ctx, coordinator);
+    }
+
+    /// Sends the verifications that wait for a coordinator, unless a request to it is in flight.
+    fn send_waiting_verifications(&mut self, ctx: &mut Ctx<'_>, coordinator: i32) {
+        let queue = self.purgatory.verification_queues.get_or_default(coordinator);
+        if !queue.in_flight.is_empty() || queue.waiting.is_empty() {
+            return;
+        }
+        queue.in_flight.extend(queue.waiting.values());
+        queue.waiting.clear();
+
+        let verifications =
+            queue.in_flight.iter().map(|op| self.purgatory.verifications.get(*op).expect(KEPT));
         let request = AddPartitionsToTxnRequest {
-            transactions: vec![AddPartitionsToTxnTransaction {
-                transactional_id: Cow::Borrowed(&transaction.id),
-                producer_id: transaction.producer_id,
-                producer_epoch: transaction.producer_epoch,
-                verify_only: transaction.operation != SupportedOperation::AddPartition,
-                topics,
-            }],
+            transactions: verifications.map(PendingVerification::to_request).collect(),
             ..AddPartitionsToTxnRequest::default()
         };
-        let timeout = ctx.config.lifecycle.request_timeout;
-        let call = Call::Verify(VerifyCall(op));
-        ctx.net.call(ctx.now, ctx.out, Peer::Broker(coordinator), &request, VERSION, timeout, call);
+        let call = Call::Verify(VerifyCall { coordinator });
+        ctx.net.call(ctx.now, ctx.out, Peer::Broker(coordinator), &request, VERSION, call);
     }
 
     /// Handles the outcome of an AddPartitionsToTxn request.
@@ -321,34 +367,40 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        VerifyCall(op): VerifyCall,
+        VerifyCall { coordinator }: VerifyCall,
         outcome: CallOutcome,
     ) {
-        let CallOutcome::Response { body, version } = outcome else {
-            self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION);
-            return self.finish_input(ctx, image);
+        let response = match &outcome {
+            CallOutcome::Response { body, version } => {
+                AddPartitionsToTxnResponse::decode(&mut Reader::new(body), *version).ok()
+            }
+            CallOutcome::TimedOut | CallOutcome::Disconnected => None,
         };
-        match AddPartitionsToTxnResponse::decode(&mut Reader::new(&body), version) {
-            Err(_) => self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION),
-            Ok(response) if response.error_code != ErrorCode::NONE.0 => {
-                // It is this broker that lacks ClusterAction, and the producer must not be told that it does.
-                let error = match ErrorCode(response.error_code) {
-                    ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
-                    error => error,
+
+        let queue = self.purgatory.verification_queues.get_or_default(coordinator);
+        for op in core::mem::take(&mut queue.in_flight) {
+            let id = &self.purgatory.verifications.get(op).expect(KEPT).transaction.id;
+            let mut results = response.iter().flat_map(|response| &response.results_by_transaction);
+            let topics = results.find(|result| *result.transactional_id == **id).map(|it| &it.topic_results);
+
+            let result_of =
+                |topic: &str, index: i32| match response.as_ref().map(|it| ErrorCode(it.error_code)) {
+                    None => ErrorCode::NETWORK_EXCEPTION,
+                    Some(ErrorCode::NONE) => {
+                        let named = topics.into_iter().flatten().filter(|result| *result.name == *topic);
+                        let mut partitions = named.flat_map(|result| &result.results_by_partition);
+                        let partition = partitions.find(|result| result.partition_index == index);
+                        partition
+                            .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |it| ErrorCode(it.partition_error_code))
+                    }
+                    // It is this broker that lacks ClusterAction, and the producer must not be told that it does.
+                    Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED) => ErrorCode::INVALID_TXN_STATE,
+                    Some(error) => error,
                 };
-                self.complete_verification(ctx, image, op, &|_, _| error);
-            }
-            Ok(response) => {
-                let found = |topic: &str, index: i32| {
-                    let results = response.results_by_transaction.iter().flat_map(|r| &r.topic_results);
-                    let mut partitions =
-                        results.filter(|r| *r.name == *topic).flat_map(|r| &r.results_by_partition);
-                    let partition = partitions.find(|p| p.partition_index == index);
-                    partition.map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |p| ErrorCode(p.partition_error_code))
-                };
-                self.complete_verification(ctx, image, op, &found);
-            }
+            self.complete_verification(ctx, image, op, &result_of);
         }
+
+        self.send_waiting_verifications(ctx, coordinator);
         self.finish_input(ctx, image);
     }
 
@@ -360,11 +412,7 @@ impl ReplicaManager {
         op: u32,
         result_of: &dyn Fn(&str, i32) -> ErrorCode,
     ) {
-        let pending = self
-            .purgatory
-            .verifications
-            .get_mut(op)
-            .expect("a verification is kept until its single outcome");
+        let pending = self.purgatory.verifications.get_mut(op).expect(KEPT);
         let operation = pending.transaction.operation;
         let results: SmallVec<ErrorCode, 4> = (pending.partitions.iter())
             .map(|entry| error_for_producer(operation, result_of(&entry.topic, entry.index)))

@@ -1,11 +1,10 @@
 //! Delivery of transaction markers to the partitions of a transaction.
 //!
-//! Each coordinator partition has one queue per leader, with at most one request in flight. A marker whose
-//! partition has no leader, or a new one, is retried until it is written or the partition is deleted. Follows
-//! Kafka's `TransactionMarkerChannelManager`.
+//! Markers go to the channel at once, in one request for each leader. A marker whose request has failed, or whose
+//! partition has no leader, is routed again until it is written or the partition is deleted. Follows Kafka's
+//! `TransactionMarkerChannelManager`.
 
 use alloc::borrow::Cow;
-use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -21,7 +20,7 @@ use crate::net::{Call, CallOutcome, Peer, TransactionCall};
 
 /// WriteTxnMarkers version used between brokers.
 const VERSION: i16 = 2;
-/// Delay before a rejected marker is retried.
+/// Delay before a marker is routed again. Kafka's thread spins instead.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 
 /// A marker for one partition.
@@ -45,16 +44,14 @@ pub(super) struct MarkerResult {
     pub error: ErrorCode,
 }
 
-#[derive(Clone, Debug, Default)]
-struct Queue {
-    waiting: VecDeque<Marker>,
-    in_flight: Vec<Marker>,
-}
-
 /// The pending markers of one coordinator partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Markers {
-    by_leader: SortedMap<i32, Queue>,
+    /// Markers for the next call of [`Markers::send`].
+    by_leader: SortedMap<i32, Vec<Marker>>,
+    /// The markers of each request that has no outcome yet.
+    in_flight: SortedMap<u64, Vec<Marker>>,
+    last_request: u64,
     /// Markers that have no leader or were rejected, retried at `retry_at`.
     retries: Vec<Marker>,
     pub retry_at: Option<Instant>,
@@ -94,7 +91,7 @@ impl Markers {
                     error: ErrorCode::NONE,
                 }),
                 Some(leader) if image.broker(leader).is_some_and(|broker| !broker.fenced) => {
-                    self.by_leader.entry(leader).or_default().waiting.push_back(marker);
+                    self.by_leader.entry(leader).or_default().push(marker);
                 }
                 Some(_) => self.schedule_retry(marker, now),
             }
@@ -117,32 +114,26 @@ impl Markers {
         self.route(image, retries, now)
     }
 
-    /// Sends the queued markers to each leader that has no request in flight.
+    /// Sends the queued markers to their leaders.
     pub fn send(&mut self, ctx: &mut Ctx<'_>, partition: i32, coordinator_epoch: i32) {
-        for (&leader, queue) in &mut self.by_leader {
-            if !queue.in_flight.is_empty() || queue.waiting.is_empty() {
-                continue;
-            }
-            queue.in_flight = queue.waiting.drain(..).collect();
-            let request = build_request(&queue.in_flight, coordinator_epoch);
-            let timeout = ctx.config.lifecycle.request_timeout;
-            let call = Call::Transaction(TransactionCall { partition, coordinator_epoch, leader });
-            ctx.net.call(ctx.now, ctx.out, Peer::Broker(leader), &request, VERSION, timeout, call);
+        while let Some((leader, markers)) = self.by_leader.pop_last() {
+            self.last_request += 1;
+            let call =
+                Call::Transaction(TransactionCall { partition, coordinator_epoch, id: self.last_request });
+            let request = build_request(&markers, coordinator_epoch);
+            ctx.net.call(ctx.now, ctx.out, Peer::Broker(leader), &request, VERSION, call);
+            self.in_flight.insert(self.last_request, markers);
         }
     }
 
     /// Handles a leader's response or its absence. Returns the markers that need no retry.
-    pub fn on_response(&mut self, leader: i32, outcome: CallOutcome, now: Instant) -> Vec<MarkerResult> {
-        let Some(queue) = self.by_leader.get_mut(&leader) else { return Vec::new() };
-        let sent = core::mem::take(&mut queue.in_flight);
-        if queue.waiting.is_empty() {
-            self.by_leader.remove(&leader);
-        }
+    pub fn on_response(&mut self, request: u64, outcome: CallOutcome, now: Instant) -> Vec<MarkerResult> {
+        let Some(sent) = self.in_flight.remove(&request) else { return Vec::new() };
         let response = match &outcome {
             CallOutcome::Response { body, version } => {
                 WriteTxnMarkersResponse::decode(&mut Reader::new(body), *version).ok()
             }
-            CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
+            CallOutcome::TimedOut | CallOutcome::Disconnected => None,
         };
         let mut done = Vec::new();
         for marker in sent {
@@ -170,9 +161,10 @@ impl Markers {
 
     /// Drops a transaction's queued markers.
     pub fn cancel(&mut self, id: &str) {
-        for queue in self.by_leader.values_mut() {
-            queue.waiting.retain(|marker| *marker.id != *id);
-        }
+        self.by_leader.retain(|_, markers| {
+            markers.retain(|marker| *marker.id != *id);
+            !markers.is_empty()
+        });
         self.retries.retain(|marker| *marker.id != *id);
     }
 }

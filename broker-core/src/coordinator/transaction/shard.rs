@@ -532,7 +532,7 @@ impl TransactionShard {
         call: TransactionCall,
         outcome: CallOutcome,
     ) {
-        let written = self.markers.on_response(call.leader, outcome, cx.ctx.now.mono);
+        let written = self.markers.on_response(call.id, outcome, cx.ctx.now.mono);
         self.on_markers_written(cx, written);
         self.markers.send(cx.ctx, self.partition, self.epoch);
     }

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use broker_core::io::Output;
-use broker_core::net::{ConnClass, Peer};
+use broker_core::net::{ChannelId, Peer};
 use wire::Rope;
 use wire::sans_io::ConnId;
 use wire::sorted::SortedMap;
@@ -93,7 +93,8 @@ impl World {
         let Some(node) = self.procs[p as usize].slot.own_node() else { return Some(Worker::Handler(conn)) };
         match node.outbound_channel(conn) {
             None => Some(Worker::Handler(conn)),
-            Some((peer, class)) => (class == ConnClass::Fetcher).then_some(Worker::Fetcher(peer)),
+            Some((ChannelId::Fetcher { .. }, peer)) => Some(Worker::Fetcher(peer)),
+            Some(_) => None,
         }
     }
 

@@ -71,7 +71,7 @@ impl Cluster {
             Delivery::Metadata => return self.catch_up(id),
             Delivery::Accepted => broker.net.on_accepted(now, conn, Listener::Broker, "10.0.0.9".into()),
             Delivery::Connected => broker.net.on_connected(now, &mut broker.out, conn),
-            Delivery::Closed => broker.net.on_closed(now, conn, ConnError::Reset),
+            Delivery::Closed => broker.net.on_closed(now, &mut broker.out, conn),
             Delivery::Frame(frame) => {
                 self.frames += 1;
                 let mut frame = frame;
@@ -266,6 +266,12 @@ impl Cluster {
         if header.key() == Some(ApiKey::AssignReplicasToDirs) {
             return self.assign(conn, &header, &mut r);
         }
+        if header.key() == Some(ApiKey::ApiVersions) {
+            let response = wire::messages::ApiVersionsResponse::default();
+            let frame =
+                encode_response(ApiKey::ApiVersions, header.api_version, header.correlation_id, &response);
+            return self.reply_as_controller(conn, &frame.unwrap());
+        }
         assert_eq!(header.key(), Some(ApiKey::AlterPartition));
         let request = AlterPartitionRequest::decode(&mut r, header.api_version).unwrap();
         let mut response = AlterPartitionResponse::default();
@@ -285,8 +291,11 @@ impl Cluster {
         }
         let frame =
             encode_response(ApiKey::AlterPartition, header.api_version, header.correlation_id, &response);
+        self.reply_as_controller(conn, &frame.unwrap());
+    }
+
+    fn reply_as_controller(&mut self, conn: ConnId, frame: &Rope) {
         if let Some(&(actor, theirs)) = self.ends.get(&(Actor::Controller, conn)) {
-            let frame = frame.unwrap();
             self.schedule(actor, theirs, Delivery::Frame(frame.slice(4, frame.len() - 4)));
         }
     }

@@ -2,12 +2,13 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use rand_core::SeedableRng as _;
-use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, EnvelopeRequest, EnvelopeResponse};
+use wire::messages::{ApiVersionsResponse, EnvelopeRequest, EnvelopeResponse};
 use wire::sorted::SortedMap;
 
 use super::*;
 
-const CALL: Call = Call::Lifecycle(LifecycleCall::Heartbeat);
+mod channels;
+
 const SECOND: u64 = 1_000;
 
 fn at(ms: u64) -> Now {
@@ -15,21 +16,26 @@ fn at(ms: u64) -> Now {
 }
 
 fn net() -> (Net, Outputs) {
-    net_of_seed(1)
+    net_with(1, &[])
 }
 
-fn net_of_seed(seed: u64) -> (Net, Outputs) {
+fn net_with(seed: u64, settings: &[(&str, &str)]) -> (Net, Outputs) {
+    (Net::new(&config_with(settings), &Rng::seed_from_u64(seed)), Outputs::new(100))
+}
+
+fn config_with(settings: &[(&str, &str)]) -> NodeConfig {
     let given: SortedMap<String, String> = [
         ("process.roles", "broker"),
         ("node.id", "1"),
         ("listeners", "PLAINTEXT://broker-1:9092"),
         ("controller.listener.names", "CONTROLLER"),
-        ("controller.quorum.voters", "101@controller-101:9093"),
+        ("controller.quorum.voters", "101@controller-101:9093,102@controller-102:9093"),
     ]
     .iter()
+    .chain(settings)
     .map(|(k, v)| (k.to_string(), v.to_string()))
     .collect();
-    (Net::new(&NodeConfig::parse(&given).unwrap(), &Rng::seed_from_u64(seed)), Outputs::new(100))
+    NodeConfig::parse(&given).unwrap()
 }
 
 /// Takes the pending outputs and returns them as text.
@@ -181,7 +187,7 @@ fn throttled_connection_can_disconnect() {
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 10_000), None);
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 1_000), Some(1_000));
     net.complete_without_response(&mut out, token(1));
-    net.on_closed(at(10), ConnId(1), ConnError::Closed);
+    net.on_closed(at(10), &mut out, ConnId(1));
     net.on_timer(at(1_000), &mut out);
     assert_eq!(next(&mut net, &mut out), None);
 }
@@ -193,7 +199,7 @@ fn requests_sent_before_disconnect_are_handled_without_responses() {
     for text in ["a", "b", "c", "d"] {
         net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
     }
-    net.on_closed(at(1), ConnId(1), ConnError::Closed);
+    net.on_closed(at(1), &mut out, ConnId(1));
     assert_eq!(next(&mut net, &mut out), None, "the first request is still being handled");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
@@ -247,169 +253,10 @@ fn response_on_closed_connection_is_dropped() {
     let (mut net, mut out) = net();
     net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
     receive(&mut net, &mut out, "a");
-    net.on_closed(at(1), ConnId(1), ConnError::Reset);
+    net.on_closed(at(1), &mut out, ConnId(1));
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(take_outputs(&mut out), Vec::<String>::new());
     assert!(!net.is_open(&token(1)));
-}
-
-fn send_request(net: &mut Net, out: &mut Outputs, ms: u64, to: Peer) {
-    let request = ApiVersionsRequest::default();
-    net.call(at(ms), out, to, &request, 0, Nanos::from_millis(2 * SECOND), CALL);
-}
-
-fn outcomes(net: &mut Net) -> Vec<String> {
-    core::iter::from_fn(|| net.next_outcome())
-        .map(|(_, outcome)| match outcome {
-            CallOutcome::Response { .. } => "answered".into(),
-            CallOutcome::TimedOut => "timed out".into(),
-            CallOutcome::Disconnected(why) => why.to_string(),
-        })
-        .collect()
-}
-
-fn response_frame(correlation_id: i32) -> Rope {
-    let response = ApiVersionsResponse::default();
-    let frame = wire::frame::encode_response(ApiKey::ApiVersions, 0, correlation_id, &response).unwrap();
-    frame.slice(4, frame.len() - 4)
-}
-
-#[test]
-fn connection_is_opened_on_demand_and_reused() {
-    let (mut net, mut out) = net();
-    let peer = Peer::Controller(101);
-    send_request(&mut net, &mut out, 0, peer);
-    send_request(&mut net, &mut out, 0, peer);
-    assert_eq!(take_outputs(&mut out), ["connect 101 controller-101:9093"]);
-    net.on_connected(at(1), &mut out, ConnId(101));
-    send_request(&mut net, &mut out, 1, peer);
-    assert_eq!(take_outputs(&mut out), ["send 101", "send 101", "send 101"]);
-    for id in 0..3 {
-        let arrived = net.frame(at(2), &mut out, ConnId(101), &mut response_frame(id));
-        assert!(matches!(arrived, Received::Response { version: 0, .. }), "{id}");
-    }
-    assert_eq!(outcomes(&mut net), Vec::<String>::new());
-}
-
-#[test]
-fn a_wrong_correlation_id_closes_the_connection() {
-    let (mut net, mut out) = net();
-    send_request(&mut net, &mut out, 0, Peer::Controller(101));
-    net.on_connected(at(1), &mut out, ConnId(101));
-    take_outputs(&mut out);
-    assert!(matches!(net.frame(at(2), &mut out, ConnId(101), &mut response_frame(5)), Received::Nothing));
-    assert_eq!(
-        take_outputs(&mut out)[0],
-        "close 101: Correlation id for response (5) does not match request (0)"
-    );
-    assert_eq!(outcomes(&mut net), ["connection closed by peer"]);
-}
-
-#[test]
-fn refused_connection_fails_queued_requests_and_backs_off() {
-    let (mut net, mut out) = net();
-    let peer = Peer::Controller(101);
-    send_request(&mut net, &mut out, 0, peer);
-    take_outputs(&mut out);
-    net.on_closed(at(1), ConnId(101), ConnError::Refused);
-    assert_eq!(outcomes(&mut net), ["connection refused"]);
-    send_request(&mut net, &mut out, 1, peer);
-    assert_eq!(take_outputs(&mut out), Vec::<String>::new(), "the reconnect backoff delays the request");
-    assert!(net.deadline().unwrap() <= at(51).mono);
-    net.on_timer(at(51), &mut out);
-    assert_eq!(take_outputs(&mut out), ["connect 102 controller-101:9093"]);
-}
-
-#[test]
-fn request_timeout_closes_the_connection() {
-    let (mut net, mut out) = net();
-    let peer = Peer::Controller(101);
-    send_request(&mut net, &mut out, 0, peer);
-    net.on_connected(at(1), &mut out, ConnId(101));
-    send_request(&mut net, &mut out, 1_500, peer);
-    take_outputs(&mut out);
-    assert!(net.deadline().unwrap() <= at(2_000).mono);
-    net.on_timer(at(2_000), &mut out);
-    assert_eq!(take_outputs(&mut out), ["close 101: a request timed out"]);
-    assert_eq!(outcomes(&mut net), ["timed out", "connection timed out"]);
-    // Late frames on the closed connection are ignored.
-    assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), &mut response_frame(0)), Received::Nothing));
-}
-
-#[test]
-fn request_to_unknown_peer_fails_after_a_backoff() {
-    let (mut net, mut out) = net();
-    let peer = Peer::Broker(9);
-    send_request(&mut net, &mut out, 0, peer);
-    assert_eq!(outcomes(&mut net), Vec::<String>::new());
-    net.on_timer(at(50), &mut out);
-    assert_eq!(outcomes(&mut net), ["unknown host"]);
-    // If the endpoint becomes known in time, the connection is opened.
-    send_request(&mut net, &mut out, 60, peer);
-    net.set_endpoint(peer, Endpoint::new("broker-9", 9092));
-    net.on_timer(at(110), &mut out);
-    assert_eq!(take_outputs(&mut out), ["connect 101 broker-9:9092"]);
-}
-
-#[test]
-fn connection_attempt_times_out() {
-    let (mut net, mut out) = net();
-    let request = ApiVersionsRequest::default();
-    let minute = Nanos::from_secs(60);
-    net.call(at(0), &mut out, Peer::Controller(101), &request, 0, minute, CALL);
-    take_outputs(&mut out);
-    net.on_timer(at(7_999), &mut out);
-    assert_eq!(take_outputs(&mut out), Vec::<String>::new());
-    net.on_timer(at(12_000), &mut out);
-    assert_eq!(take_outputs(&mut out), ["close 101: a request timed out"]);
-    assert_eq!(outcomes(&mut net), ["connection timed out"]);
-}
-
-/// Returns the timeout in milliseconds of the attempt to connect that follows `refusals` refused ones.
-fn setup_timeout_ms(seed: u64, refusals: u64) -> u64 {
-    let (mut net, mut out) = net_of_seed(seed);
-    let request = ApiVersionsRequest::default();
-    for attempt in 0..=refusals {
-        let now = at(attempt * SECOND);
-        net.call(now, &mut out, Peer::Controller(101), &request, 0, Nanos::from_secs(60), CALL);
-        if attempt < refusals {
-            net.on_closed(now, ConnId(101 + attempt), ConnError::Refused);
-        }
-    }
-    take_outputs(&mut out);
-
-    let has_ended = |ms: &u64| {
-        net.on_timer(at(refusals * SECOND + ms), &mut out);
-        !out.items.is_empty()
-    };
-    (0..60 * SECOND).step_by(10).find(has_ended).unwrap()
-}
-
-/// The ranges are those of Kafka's `ClusterConnectionStates`.
-#[test]
-fn the_setup_timeout_has_jitter_and_doubles_with_each_failed_attempt() {
-    for (refusals, least, most) in [(0, 8_000, 12_000), (1, 16_000, 24_000), (2, 24_000, 30_000)] {
-        let timeouts = Vec::from_iter((0..100).map(|seed| setup_timeout_ms(seed, refusals)));
-        let low = *timeouts.iter().min().unwrap();
-        let high = *timeouts.iter().max().unwrap();
-        assert!((least..least + SECOND).contains(&low), "{refusals} refusals: {low}");
-        assert!((most - SECOND..=most).contains(&high), "{refusals} refusals: {high}");
-    }
-}
-
-#[test]
-fn a_channel_that_was_given_up_begins_with_the_shortest_setup_timeout() {
-    let (mut net, mut out) = net();
-    let peer = Peer::Controller(101);
-    let request = ApiVersionsRequest::default();
-    send_request(&mut net, &mut out, 0, peer);
-    net.on_closed(at(1), ConnId(101), ConnError::Refused);
-    net.disconnect(at(1), &mut out, peer, ConnClass::Lifecycle);
-
-    net.call(at(1), &mut out, peer, &request, 0, Nanos::from_secs(60), CALL);
-    take_outputs(&mut out);
-    net.on_timer(at(12_001), &mut out);
-    assert_eq!(take_outputs(&mut out), ["close 102: a request timed out"]);
 }
 
 #[test]
