@@ -24,7 +24,7 @@ use std::sync::Arc;
 use account::{RunReport, Verdict};
 use rayon::prelude::*;
 use scenario::Scenario;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sim::runner::handle::Handle;
 use sim::runner::{self, RunError, RunOptions};
 
@@ -56,9 +56,9 @@ pub struct Comparison {
     pub not_compared: Vec<String>,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Run {
-    pub verdict: &'static str,
+    pub verdict: String,
     pub summary: String,
     pub digest: String,
     pub failed_steps: Vec<String>,
@@ -112,18 +112,37 @@ pub struct Options {
     pub handle: Arc<Handle>,
 }
 
+/// The run of a release, reduced to what a comparison needs. It can be stored, and compared later without Java, but
+/// then without its timeline.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Observation {
+    version: String,
+    run: Run,
+    outcomes: Outcomes,
+}
+
+impl Observation {
+    pub fn of(scenario: &Scenario, seed: u64, options: &Options) -> Result<Observation, RunError> {
+        let (report, outcomes) = run(scenario, seed, options, java::has_java_client(scenario))?;
+        let version = report.scope.kafka_version.clone().unwrap_or_default();
+        Ok(Observation { version, run: Run::of(&report, &outcomes), outcomes })
+    }
+
+    /// Returns how many seconds each step took.
+    pub fn step_seconds(&self) -> &[f64] {
+        &self.outcomes.workload.step_seconds
+    }
+}
+
 /// The run of a release, and where it is unlike the seeds so far.
 struct JudgedRun {
-    report: RunReport,
+    version: String,
+    run: Run,
     outcomes: Outcomes,
     mismatches: BTreeMap<Subject, Mismatch>,
 }
 
 impl JudgedRun {
-    fn version(&self) -> String {
-        self.report.scope.kafka_version.clone().unwrap_or_default()
-    }
-
     fn differs_in(&self, subject: &Subject) -> bool {
         self.mismatches.get(subject) == Some(&Mismatch::Differs)
     }
@@ -140,17 +159,29 @@ pub fn compare(
     on_releases: &[Scenario],
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
-    let compares_java_client = on_releases.iter().any(java::has_java_client);
+    let observe = |scenario| Observation::of(scenario, options.seed_of_releases, options);
+    let observations = on_releases.par_iter().map(observe).collect::<Result<_, _>>()?;
+    compare_with(on_core, observations, options)
+}
+
+/// Like [`compare`], for releases that have already run.
+pub fn compare_with(
+    on_core: &Scenario,
+    observations: Vec<Observation>,
+    options: &Options,
+) -> Result<Option<Comparison>, RunError> {
+    let compares_java_client = observations.iter().any(|it| it.run.client == ClientLibrary::Java);
     let run = |scenario: &Scenario, seed: u64| run(scenario, seed, options, compares_java_client);
 
     let (first, outcomes) = run(on_core, options.seed)?;
     let mut core = Seeds { runs: vec![outcomes], tolerances: Tolerances::of(on_core, &first) };
-    let run_release = |scenario| {
-        let (report, outcomes) = run(scenario, options.seed_of_releases)?;
-        Ok(JudgedRun { mismatches: core.mismatches(&outcomes), report, outcomes })
-    };
-    let mut releases: Vec<JudgedRun> =
-        on_releases.par_iter().map(run_release).collect::<Result<_, RunError>>()?;
+    let mut releases =
+        Vec::from_iter(observations.into_iter().map(|Observation { version, run, outcomes }| JudgedRun {
+            mismatches: core.mismatches(&outcomes),
+            version,
+            run,
+            outcomes,
+        }));
 
     while !options.handle.is_stopped() {
         let seeds = core.runs.len() as u64;
@@ -203,7 +234,7 @@ impl Run {
         let has_ignored_failure = report.verdict == Verdict::Pass && !outcomes.failed_steps.is_empty();
         let verdict = if has_ignored_failure { Verdict::Expectation } else { report.verdict };
         Run {
-            verdict: verdict.name(),
+            verdict: verdict.name().to_owned(),
             summary: report.counts().summary(&report.scope.idle),
             digest: report.digest.clone(),
             failed_steps: outcomes.failed_steps.clone(),
@@ -218,8 +249,8 @@ fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Compari
         release.outcomes.timeline.divergence(seeds, core.tolerances.fencing_seconds)
     };
     let release_run = |release: &JudgedRun| ReleaseRun {
-        version: release.version(),
-        run: Run::of(&release.report, &release.outcomes),
+        version: release.version.clone(),
+        run: release.run.clone(),
         differences: release.differences().count(),
         undecided: release.mismatches.len() - release.differences().count(),
         matching_seed: core
@@ -244,7 +275,7 @@ fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Compari
 fn difference(subject: &Subject, core: &Seeds, releases: &[JudgedRun]) -> Difference {
     let differing = releases.iter().find(|release| release.differs_in(subject)).expect("a release differs");
     let observed = |release: &JudgedRun| Observed {
-        version: release.version(),
+        version: release.version.clone(),
         value: core.describe(subject, &release.outcomes),
         differs: release.differs_in(subject),
     };
@@ -263,7 +294,7 @@ fn pairs(core: &Seeds, releases: &[JudgedRun]) -> Vec<ReleasePair> {
             let mut subjects = BTreeSet::from_iter(first.differences().chain(second.differences()));
             subjects.retain(|subject| core.separates(subject, &first.outcomes, &second.outcomes));
             pairs.push(ReleasePair {
-                versions: [first.version(), second.version()],
+                versions: [first.version.clone(), second.version.clone()],
                 subjects: subjects.into_iter().map(|subject| subject.name.clone()).collect(),
             });
         }

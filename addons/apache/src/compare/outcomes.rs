@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::timeline::ComparedTimeline;
 use super::workload::Workload;
@@ -24,7 +24,7 @@ use super::workload::Workload;
 pub const NONE: &str = "none";
 
 /// The order in which differences are listed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Section {
     Verdict,
     /// With the position of the step in the run.
@@ -36,7 +36,7 @@ pub enum Section {
 }
 
 /// What a number measures, which decides its tolerance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Unit {
     /// A count that does not grow with time, such as that of elections.
     Events,
@@ -61,7 +61,7 @@ impl Unit {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Subject {
     pub section: Section,
     pub name: String,
@@ -89,7 +89,7 @@ impl Subject {
 }
 
 /// The value of a subject that is not a number.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Facts {
     /// Each must occur in some seed, and one that all seeds have must not be missing.
     pub items: BTreeSet<String>,
@@ -107,7 +107,7 @@ impl Facts {
 }
 
 /// The client that the producers and consumers of a run have used, and to which their times belong.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClientLibrary {
     #[default]
@@ -115,20 +115,25 @@ pub enum ClientLibrary {
     Java,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Outcomes {
     pub client: ClientLibrary,
     pub workload: Workload,
+    #[serde(skip)]
     pub timeline: ComparedTimeline,
+    #[serde(with = "as_pairs")]
     pub numbers: BTreeMap<Subject, f64>,
+    #[serde(with = "as_pairs")]
     pub facts: BTreeMap<Subject, Facts>,
     /// For a subject about a partition, its first replicas. Only runs with the same ones can be compared.
+    #[serde(with = "as_pairs")]
     pub placements: BTreeMap<Subject, Vec<i32>>,
     /// The names of the steps and final checks that have failed.
     pub failed_steps: Vec<String>,
     /// The verdict, the failed steps and the kinds of harm. A single seed must have them all.
     pub result: BTreeSet<String>,
     /// The parts of the report that no subject covers.
+    #[serde(skip)]
     pub left_out: BTreeSet<&'static str>,
 }
 
@@ -172,5 +177,25 @@ impl Outcomes {
 
     pub fn leave_out(&mut self, part: &'static str) {
         self.left_out.insert(part);
+    }
+}
+
+/// Stores a map as a list of pairs, because a key in JSON must be a string.
+mod as_pairs {
+    use serde::{Deserializer, Serializer};
+
+    use super::{BTreeMap, Deserialize, Serialize, Subject};
+
+    pub fn serialize<S: Serializer>(
+        map: &BTreeMap<Subject, impl Serialize>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        to.collect_seq(map)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>, V: Deserialize<'de>>(
+        from: D,
+    ) -> Result<BTreeMap<Subject, V>, D::Error> {
+        Vec::<(Subject, V)>::deserialize(from).map(BTreeMap::from_iter)
     }
 }

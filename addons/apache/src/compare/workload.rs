@@ -7,16 +7,17 @@
 
 use account::RunReport;
 use scenario::{ClientKind, Scenario};
+use serde::{Deserialize, Serialize};
 
 /// What the producers of a run have sent, and how long they had for it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Workload {
-    step_seconds: Vec<f64>,
+    pub step_seconds: Vec<f64>,
     /// In the order of the scenario's clients.
     producers: Vec<ProducerLoad>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct ProducerLoad {
     /// The messages per second of one instance.
     rate: f64,
