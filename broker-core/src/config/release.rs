@@ -27,11 +27,13 @@ pub struct Release {
     /// True if the controller keeps sessions in a `BrokerHeartbeatTracker`: a hash map that includes fenced brokers, and
     /// is searched periodically. Otherwise only an unfenced broker has a session, and is fenced as soon as that expires.
     pub has_heartbeat_tracker: bool,
-    /// True if a broker waits twice as long after each failed registration or heartbeat, up to the session timeout.
-    /// Otherwise it waits for one heartbeat interval (KAFKA-19294).
+    /// True if a broker waits twice as long after each failed registration or heartbeat, up to the session timeout,
+    /// and half a session for a response. Otherwise it waits one heartbeat interval for both (KAFKA-19294).
     pub has_heartbeat_backoff: bool,
     /// True if a broker reports the directories of its replicas with the broker epoch in its metadata, and not its own.
     pub assigns_with_metadata_epoch: bool,
+    /// True if a transaction coordinator's connection for markers begins with ApiVersions, as it does from 4.2.1 on.
+    pub markers_send_api_versions: bool,
     /// The defaults of node settings that differ from the newest release's.
     defaults: &'static [(&'static str, &'static str)],
 }
@@ -60,6 +62,7 @@ const V3_7: Release = Release {
     has_heartbeat_tracker: false,
     has_heartbeat_backoff: true,
     assigns_with_metadata_epoch: false,
+    markers_send_api_versions: false,
     defaults: DEFAULTS_OF_3,
 };
 const V3_8: Release = Release { number: (3, 8), metadata_version: 20, ..V3_7 };
@@ -86,6 +89,7 @@ const V4_2: Release = Release {
     number: (4, 2),
     metadata_version: 29,
     features: &[ELR, GROUP, SHARE, STREAMS, TRANSACTION],
+    markers_send_api_versions: true,
     ..V4_1
 };
 const V4_3: Release =

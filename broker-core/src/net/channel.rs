@@ -60,6 +60,11 @@ impl Channel {
         self.connections.get(&peer).filter(|_| self.policy.closes_idle).map(|to| to.last_active)
     }
 
+    /// Returns the remembered controller, if a request waits for it.
+    pub fn awaited_controller(&self) -> Option<Peer> {
+        self.controller.filter(|_| !self.is_quiet())
+    }
+
     /// Takes a request for a peer, or for the controller if `to` is `None`. `encode` gets the correlation id and the
     /// client id.
     #[inline(always)]
@@ -100,7 +105,7 @@ impl Channel {
 
         self.notice_timeouts(io);
         match to {
-            Some(peer) => self.connections.get_or_default(peer).unsent.push_back(request),
+            Some(peer) => self.connections.get_or_default(peer).queue(&self.policy, request),
             None => self.queue.push_back(request),
         }
         self.send_requests(io);

@@ -78,8 +78,10 @@ pub(super) struct Policy {
     /// How long an attempt to connect may take. It grows with each failed attempt, unless `blocks`.
     pub setup_timeout: Backoff,
     pub reconnect_backoff: Backoff,
-    /// True for a fetcher, whose thread waits for each request. It sends no ApiVersions, and forgets the state of its
-    /// connection after each failure.
+    /// True if a new connection begins with ApiVersions (`discoverBrokerVersions`).
+    pub sends_api_versions: bool,
+    /// True for a fetcher, whose thread waits for each request. Its `unsent_timeout` limits only the connecting, and it
+    /// forgets the state of its connection after each failure.
     pub blocks: bool,
     /// True if `connections.max.idle.ms` applies.
     pub closes_idle: bool,
@@ -106,6 +108,7 @@ impl Policy {
                 max: config.connection_setup_timeout_max,
             },
             reconnect_backoff: RECONNECT_BACKOFF,
+            sends_api_versions: true,
             blocks: false,
             closes_idle: true,
             is_woken_at_timeout: false,
@@ -130,6 +133,7 @@ impl Policy {
                 client_id: format!("broker-{node}-fetcher-0").into(),
                 unsent_timeout: config.replica.socket_timeout,
                 reconnect_backoff: Backoff::from_millis(0, 0),
+                sends_api_versions: false,
                 blocks: true,
                 is_woken_at_timeout: true,
                 ..to_broker
@@ -170,9 +174,11 @@ impl Policy {
                 Policy { client_id: format!("AddPartitionsManager-client-{node}").into(), ..to_broker }
             }
             // `TransactionMarkerChannelManager`.
-            ChannelId::Markers => {
-                Policy { client_id: format!("broker-{node}-txn-marker-sender").into(), ..to_broker }
-            }
+            ChannelId::Markers => Policy {
+                client_id: format!("broker-{node}-txn-marker-sender").into(),
+                sends_api_versions: config.release.markers_send_api_versions,
+                ..to_broker
+            },
         }
     }
 

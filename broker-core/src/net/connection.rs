@@ -143,7 +143,7 @@ impl Connection {
         let Some(mechanism) = mechanism else { return self.on_authenticated(io, policy) };
 
         // Java counts a connection as established when it would send ApiVersions: after the login, or else now.
-        if policy.blocks {
+        if !policy.sends_api_versions {
             *deadline = Instant::NEVER;
         }
         let (session, frame) = ClientSession::start(mechanism, &policy.client_id);
@@ -155,7 +155,7 @@ impl Connection {
     pub fn on_authenticated(&mut self, io: &mut Io<'_>, policy: &Policy) {
         let State::Connecting { conn, .. } = self.state else { return };
         self.failed_connects = 0;
-        if policy.blocks {
+        if !policy.sends_api_versions {
             return self.become_ready(conn);
         }
 
@@ -193,6 +193,14 @@ impl Connection {
     }
 
     // --- requests
+
+    /// Queues a request until the connection is free.
+    pub fn queue(&mut self, policy: &Policy, mut request: PendingRequest) {
+        if policy.blocks && matches!(self.state, State::Ready { .. }) {
+            request.deadline = Instant::NEVER;
+        }
+        self.unsent.push_back(request);
+    }
 
     #[inline(always)]
     pub fn send(&mut self, io: &mut Io<'_>, policy: &Policy, mut request: PendingRequest) {

@@ -112,6 +112,10 @@ impl Net {
         self.active_controller
     }
 
+    pub(crate) fn awaited_controller(&self, id: ChannelId) -> Option<Peer> {
+        self.channels.get(&id)?.awaited_controller()
+    }
+
     /// Records a change of the quorum's leader. `None` means that it is unknown.
     pub fn set_active_controller(&mut self, leader: Option<i32>) {
         self.active_controller = leader.map(Peer::Controller);
@@ -156,7 +160,7 @@ impl Net {
     /// Handles an outbound connection that has failed, or gives it up for `reason`.
     #[cold]
     #[inline(never)]
-    pub(super) fn fail_connection(
+    pub(crate) fn fail_connection(
         &mut self,
         now: Instant,
         out: &mut Outputs,

@@ -209,6 +209,11 @@ impl Node {
         self.net.channel_of(conn)
     }
 
+    /// Returns the controller for which a request of a channel waits. It may not be the active one any more.
+    pub fn awaited_controller(&self, channel: ChannelId) -> Option<Peer> {
+        self.net.awaited_controller(channel)
+    }
+
     /// Returns the listeners that currently accept connections. A broker's open once it knows that it is
     /// unfenced, and close when it may shut down; a controller's is open from the start.
     pub fn listeners(&self) -> impl Iterator<Item = (Listener, &ListenerSpec)> {
@@ -439,7 +444,10 @@ impl Core {
             ..0 => alloc::format!("Invalid receive (size = {announced})"),
             _ => alloc::format!("Invalid receive (size = {announced} larger than {limit})"),
         };
-        ctx.net.close(ctx.out, conn, reason);
+        match ctx.net.channel_of(conn) {
+            Some(owner) => ctx.net.fail_connection(ctx.now.mono, ctx.out, owner, &reason),
+            None => ctx.net.close(ctx.out, conn, reason),
+        }
     }
 
     #[inline(never)]

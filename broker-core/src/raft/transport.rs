@@ -34,7 +34,12 @@ pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response,
             ctx.net.respond(ctx.out, token, &w.fetch_snapshot_response(v, *status, chunk));
         }
         Response::DescribeQuorum(error, described) => {
-            ctx.net.respond(ctx.out, token, &w.describe_quorum_response(v, *error, described.as_ref()));
+            // A broker that has forwarded the request must look for the new leader. Kafka tells it so only for this
+            // API (`RequestChannel.shouldReturnNotController`), and not for a change of the voters.
+            let is_former_leader = *error == ErrorCode::NOT_LEADER_OR_FOLLOWER;
+            if !(is_former_leader && ctx.net.fail_envelope(ctx.out, token, ErrorCode::NOT_CONTROLLER.0)) {
+                ctx.net.respond(ctx.out, token, &w.describe_quorum_response(v, *error, described.as_ref()));
+            }
         }
         Response::AddVoter(error, text) => {
             let error_message = text.as_deref().map(Cow::Borrowed);

@@ -224,6 +224,17 @@ fn the_replica_socket_timeout_limits_only_the_wait_for_a_connection() {
 }
 
 #[test]
+fn a_fetcher_that_is_connected_lets_a_request_wait_for_the_one_before() {
+    let mut bench = Bench::new(1, &[("replica.socket.timeout.ms", "3000")]);
+    bench.warm_up(FETCH);
+    bench.call(FETCH);
+    bench.call(FETCH);
+    bench.run_until(10 * SECOND);
+    bench.respond(ErrorCode::NONE);
+    assert_eq!(bench.take_log(), ["0 BrokerHeartbeat", "10000 Response", "10000 BrokerHeartbeat"]);
+}
+
+#[test]
 fn a_second_request_delays_the_timeout_of_the_first() {
     let mut bench = Bench::new(1, &[]);
     bench.warm_up(VERIFY);

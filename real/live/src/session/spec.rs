@@ -20,7 +20,8 @@ type Settings = SortedMap<String, String>;
 /// that report a failure are no shorter.
 pub const FAST_SETTINGS: &[(&str, &str)] = &[
     ("broker.session.timeout.ms", "1000"),
-    ("broker.heartbeat.interval.ms", "100"),
+    // A broker waits only this long for the controller to commit its registration.
+    ("broker.heartbeat.interval.ms", "300"),
     ("controller.quorum.fetch.timeout.ms", "1000"),
     ("controller.quorum.election.timeout.ms", "500"),
     ("controller.quorum.election.backoff.max.ms", "250"),

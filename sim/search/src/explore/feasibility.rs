@@ -78,7 +78,7 @@ fn limit_fetch_responses(document: &mut Value, scenario: &Scenario) -> bool {
     if brokers == 1 || replicas <= LARGE * brokers {
         return false;
     }
-    let timeout_ms = node_setting(scenario, "replica.socket.timeout.ms");
+    let timeout_ms = node_setting(scenario, "request.timeout.ms");
     let bytes_in_time = timeout_ms as f64 / 1e3 / seconds_per_byte(scenario);
     if node_setting(scenario, SETTING) as f64 <= bytes_in_time {
         return false;
@@ -184,7 +184,7 @@ mod tests {
     fn a_full_fetch_response_arrives_before_its_timeout() {
         let limit = |loss: f64, partitions: i32| {
             let network = json!({ "latency": "100us..277us", "bandwidth": "10595KiB/s", "loss": loss });
-            let config = json!({ "replica.socket.timeout.ms": 3_750 });
+            let config = json!({ "request.timeout.ms": 3_750 });
             let cluster = json!({ "brokers": 3, "controllers": 1, "config": config, "network": network });
             corrected(cluster, partitions)["replica.fetch.response.max.bytes"].as_u64()
         };

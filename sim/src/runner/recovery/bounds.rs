@@ -30,12 +30,13 @@ const QUORUM_TIMERS: [&str; 4] = [
     "controller.quorum.request.timeout.ms",
 ];
 /// The timers that can then run in turn before a broker is registered and its replicas are in sync.
-const NODE_TIMERS: [&str; 9] = [
+const NODE_TIMERS: [&str; 10] = [
     "broker.session.timeout.ms",
     "broker.heartbeat.interval.ms",
     "initial.broker.registration.timeout.ms",
     "socket.connection.setup.timeout.max.ms",
     "request.timeout.ms",
+    "controller.socket.timeout.ms",
     "replica.socket.timeout.ms",
     "replica.fetch.backoff.ms",
     "replica.fetch.wait.max.ms",
@@ -135,7 +136,8 @@ impl<'a> LivenessBounds<'a> {
         let transaction = self.longest(is_transactional, "transaction.timeout.ms");
 
         // A sleeping sender notices a lost request only after up to twice the timeout.
-        let request = 2 * self.longest(|_| true, "request.timeout.ms");
+        let of_nodes = self.node_setting("controller.socket.timeout.ms");
+        let request = 2 * self.longest(|_| true, "request.timeout.ms").max(of_nodes);
         from_millis(request.max(failover + isr_shrink.max(member).max(transaction)))
     }
 

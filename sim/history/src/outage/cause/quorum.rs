@@ -1,6 +1,7 @@
 //! Why there is no active controller, or a broker does not reach it.
 
 use account::CauseKind;
+use broker_core::net::{ChannelId, Peer};
 use broker_core::raft::{Raft, ReplicaKey};
 use checkers::Checker;
 use world::{ProcId, ProcState, SimTime};
@@ -112,7 +113,33 @@ impl Diagnosis<'_> {
         }
 
         let leader = self.quorum_leader()?;
-        self.unreachable_for(broker, leader, traffic).or_else(|| self.foreign_metadata(broker, leader))
+        self.unreachable_for(broker, leader, traffic)
+            .or_else(|| self.foreign_metadata(broker, leader))
+            .or_else(|| self.awaits_former_controller(broker, leader, traffic))
+    }
+
+    /// Explains a request that has gone to a silent controller, because its channel remembered that one.
+    fn awaits_former_controller(
+        &self,
+        broker: ProcId,
+        leader: ProcId,
+        traffic: NodeTraffic,
+    ) -> Option<Chain> {
+        let channel = match traffic {
+            NodeTraffic::IsrChanges => ChannelId::AlterPartition,
+            NodeTraffic::Session => ChannelId::Heartbeat,
+            _ => return None,
+        };
+        let Peer::Controller(id) = self.world.node(broker)?.awaited_controller(channel)? else { return None };
+        let former = self.node_proc(id).filter(|former| *former != leader)?;
+
+        let fault = self.out_of_touch(broker, [former].into_iter(), self.aftermath())?;
+        let text = format!(
+            "{} still waits for {}, the former active controller",
+            self.name(broker),
+            self.name(former)
+        );
+        Some(Chain::new(CauseKind::ControllerRequest, text).because(fault))
     }
 
     /// Explains a broker whose metadata log does not belong to that of the controller.
