@@ -24,6 +24,15 @@ pub struct Release {
     pub controller_has_default_replicas: bool,
     /// True if a voter asks for pre-votes before it raises the quorum's epoch (KIP-996).
     pub has_pre_vote: bool,
+    /// True if an observer of the quorum fetches from any bootstrap server once its fetch timeout has expired. Otherwise
+    /// it does so only after a request to the leader has failed.
+    pub observer_has_fetch_timeout: bool,
+    /// True if the controller looks for preferred and unclean elections at fixed intervals. Otherwise the interval
+    /// starts when a partition needs such an election.
+    pub has_periodic_elections: bool,
+    /// True if groups run on the `CoordinatorRuntime`. It appends even while the ISR is too small, and responds to a
+    /// heartbeat only when all earlier writes are committed.
+    pub has_coordinator_runtime: bool,
     /// True if the controller keeps sessions in a `BrokerHeartbeatTracker`: a hash map that includes fenced brokers, and
     /// is searched periodically. Otherwise only an unfenced broker has a session, and is fenced as soon as that expires.
     pub has_heartbeat_tracker: bool,
@@ -59,6 +68,9 @@ const V3_7: Release = Release {
     elects_uncleanly: false,
     controller_has_default_replicas: false,
     has_pre_vote: false,
+    observer_has_fetch_timeout: true,
+    has_periodic_elections: false,
+    has_coordinator_runtime: false,
     has_heartbeat_tracker: false,
     has_heartbeat_backoff: true,
     assigns_with_metadata_epoch: false,
@@ -78,6 +90,8 @@ const V4_0: Release = Release {
     metadata_version: 25,
     features: &[GROUP, TRANSACTION],
     has_pre_vote: true,
+    has_periodic_elections: true,
+    has_coordinator_runtime: true,
     has_heartbeat_tracker: true,
     has_heartbeat_backoff: false,
     defaults: &[],
@@ -90,6 +104,7 @@ const V4_2: Release = Release {
     metadata_version: 29,
     features: &[ELR, GROUP, SHARE, STREAMS, TRANSACTION],
     markers_send_api_versions: true,
+    observer_has_fetch_timeout: false,
     ..V4_1
 };
 const V4_3: Release =

@@ -64,6 +64,8 @@ pub struct RaftConfig {
     pub fetch_snapshot_max_bytes: i32,
     /// False before Kafka 4.0.
     pub has_pre_vote: bool,
+    /// False since Kafka 4.2.
+    pub observer_has_fetch_timeout: bool,
     pub mutants: Mutants,
 }
 
@@ -106,6 +108,7 @@ impl RaftConfig {
             fetch_max_bytes: config.quorum.fetch_max_bytes,
             fetch_snapshot_max_bytes: config.quorum.fetch_snapshot_max_bytes,
             has_pre_vote: config.release.has_pre_vote,
+            observer_has_fetch_timeout: config.release.observer_has_fetch_timeout,
             mutants: config.mutants,
         }
     }

@@ -195,9 +195,6 @@ impl Raft {
     /// Handles what any response can reveal: a higher epoch, a leader, or that the request was stale
     /// (`maybeHandleCommonResponse`).
     ///
-    /// If a response reveals nothing new, Kafka retries the same peer immediately. Here the peer is backed
-    /// off as after an error, so that a leaderless quorum does not send requests at network speed.
-    ///
     /// `voter` is the sender, if the request was addressed to it as a voter.
     fn handle_common_response(
         &mut self,
@@ -208,11 +205,15 @@ impl Raft {
         let LeaderAndEpoch { error, leader, epoch } = status;
         let current_epoch = self.quorum.epoch();
         if epoch < current_epoch || error == ErrorCode::UNKNOWN_LEADER_EPOCH {
-            return CommonHandling::Handled(false);
+            self.requests.pause(io.now.mono);
+            return CommonHandling::Handled(true);
         }
         let stale = matches!(error, ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::NOT_LEADER_OR_FOLLOWER);
         if epoch > current_epoch || stale {
-            return CommonHandling::Handled(self.maybe_transition(io, leader, epoch));
+            if !self.maybe_transition(io, leader, epoch) {
+                self.requests.pause(io.now.mono);
+            }
+            return CommonHandling::Handled(true);
         }
         if leader.is_some() && self.quorum.leader().is_none() {
             // The API's handler still gets the response, so that an observer can find the leader and append
@@ -266,7 +267,7 @@ impl Raft {
             }
             return epoch > current_epoch;
         }
-        // Follow a known leader again that this replica had dropped after a fetch timeout.
+        // An unattached replica may know the leader, and have learned its endpoint only now.
         let unattached = matches!(self.quorum.role, Role::Unattached { .. });
         let leader = leader.filter(|id| self.peer_endpoint(*id).is_some());
         match leader {
@@ -279,8 +280,8 @@ impl Raft {
         true
     }
 
-    /// Common handling for responses from the leader, which first lets an observer follow a leader again that
-    /// it had dropped. Returns `None` if the API's handler must continue.
+    /// Common handling for responses from the leader, which first lets an unattached replica follow a leader
+    /// whose endpoint it has just learned. Returns `None` if the API's handler must continue.
     pub(super) fn handle_common_leader_response(
         &mut self,
         io: &mut Io<'_>,
@@ -380,11 +381,6 @@ impl Raft {
             self.become_resigned(io, ResignReason::RemovedFromVoters);
             return true;
         }
-        if leader.epoch_started && !self.queued_inputs.is_empty() {
-            // Inputs that waited for the disk go first. They may be the fetches that keep the quorum, and on a slow
-            // disk the next append would otherwise block them again, for ever.
-            return false;
-        }
         if leader.check_quorum_deadline.is_some_and(|at| io.now.mono >= at) {
             self.become_resigned(io, ResignReason::CheckQuorum);
             return true;
@@ -466,7 +462,7 @@ impl Raft {
 
 /// Role transitions and their side effects.
 impl Raft {
-    fn start_election(&mut self, io: &mut Io<'_>) {
+    pub(super) fn start_election(&mut self, io: &mut Io<'_>) {
         if !self.config.has_pre_vote {
             return self.become_candidate(io);
         }
@@ -512,17 +508,6 @@ impl Raft {
         let epoch = self.quorum.epoch();
         io.out.event(|| Event::LeaderResigned { epoch, reason });
         self.after_transition(io);
-    }
-
-    /// Handles a follower's fetch timeout. A voter starts an election; an observer looks for a leader, and
-    /// follows the same one again if it still leads.
-    pub(super) fn on_fetch_timeout(&mut self, io: &mut Io<'_>) {
-        if self.quorum.is_voter() {
-            self.start_election(io);
-        } else {
-            let (epoch, leader) = (self.quorum.epoch(), self.quorum.leader());
-            self.become_unattached(io, epoch, leader);
-        }
     }
 
     /// After a lost pre-vote, follows the known leader again, or else waits for a new one.

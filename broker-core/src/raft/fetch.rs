@@ -232,27 +232,31 @@ impl Raft {
         if self.shutdown.is_some() {
             return false;
         }
-        if io.now.mono >= *fetch_deadline {
+        let (leader, now) = (*leader, io.now.mono);
+        if now >= *fetch_deadline && self.quorum.is_voter() {
             let timer = Timer::ending(*fetch_deadline, self.config.fetch_timeout, TimerSetting::QuorumFetch);
-            if self.quorum.is_voter() {
-                io.out.event(|| Event::TimerExpired { peer: Peer::QuorumLeader(*leader), timer });
-            }
-            self.on_fetch_timeout(io);
+            io.out.event(|| Event::TimerExpired { peer: Peer::QuorumLeader(leader), timer });
+            self.start_election(io);
             return true;
         }
-        let leader = *leader;
-        if self.maybe_request_voter_change(io) {
-            return false;
-        }
-        let Role::Follower { fetching_snapshot, .. } = &self.quorum.role else { return false };
-        if self.requests.has_in_flight() {
-            return false;
-        }
-        if self.requests.is_backing_off(leader, io.now.mono) {
-            // The leader is not responding. Another peer may know a newer one.
+        if now >= *fetch_deadline && self.config.observer_has_fetch_timeout {
             self.fetch_from_any_peer(io);
             return false;
         }
+        if self.maybe_request_voter_change(io) {
+            return false;
+        }
+
+        // If the leader is not responding, another peer may know a newer one (`maybeSendFetchToBestNode`).
+        if self.requests.take_timed_out(leader, now) || self.requests.is_backing_off(leader, now) {
+            self.fetch_from_any_peer(io);
+            return false;
+        }
+        if self.requests.has_in_flight(now) {
+            return false;
+        }
+
+        let Role::Follower { fetching_snapshot, .. } = &self.quorum.role else { return false };
         let request = match fetching_snapshot {
             Some(fetching) if fetching.is_sealing() => return false,
             Some(fetching) => Request::FetchSnapshot(FetchSnapshot {

@@ -26,7 +26,8 @@
 //! The leader appends, counts its own log end offset, completes the parked fetches, and then flushes
 //! (`KafkaRaftClient.flushLeaderLog`). Inputs wait until that flush has finished, so no Fetch can complete a
 //! majority for records that the leader has not synced. Only a quorum of one needs no Fetch: it commits
-//! before its flush, and a power loss can lose committed records.
+//! before its flush, and a power loss can lose committed records. Like Kafka, the leader handles one waiting input
+//! between two flushes, so on a slow disk the fetches queue up until the quorum elects another leader.
 
 mod accumulator;
 mod change_rpc;
@@ -189,7 +190,7 @@ impl Raft {
         let mut raft = Raft {
             bootstrap: bootstrap_peers(&config),
             learned_endpoints: SortedMap::new(),
-            requests: RequestManager::new(config.retry_backoff),
+            requests: RequestManager::new(config.retry_backoff, config.request_timeout),
             emitted_voters_offset: quorum.voters.last_offset(),
             config,
             quorum,

@@ -33,7 +33,7 @@ impl Raft {
             Request::UpdateVoter(_) => Api::UpdateVoter,
             Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
         };
-        let call = self.requests.on_request_sent(peer);
+        let call = self.requests.on_request_sent(peer, io.now.mono);
         self.outbox.push(Effect::Send(peer, RaftCall { peer, call, api }, request));
         true
     }

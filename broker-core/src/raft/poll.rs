@@ -63,6 +63,7 @@ impl Raft {
         ticket: Ticket,
         result: Result<(), DiskError>,
     ) -> bool {
+        let was_leader_flushing = self.is_leader_flushing();
         let is_ours = if self.election_write == Some(ticket) {
             self.election_write = None;
             if let Err(error) = result {
@@ -82,6 +83,10 @@ impl Raft {
             }
         };
         if is_ours && !self.failed && !self.is_blocked() {
+            // A poll of Kafka's leader flushes and then handles one message, even if the next batch is due.
+            if was_leader_flushing && let Some(input) = self.queued_inputs.pop_front() {
+                self.process(io, input);
+            }
             self.run_until_blocked(io);
         }
         if is_ours {
@@ -262,14 +267,12 @@ impl Raft {
             Role::Prospective { deadline, .. }
             | Role::Candidate { deadline, .. }
             | Role::Resigned { deadline, .. } => Some(*deadline),
-            Role::Follower { fetch_deadline, change_request_at, .. } if *change_request_at > now => {
-                Some(if self.needs_voter_change() {
-                    *change_request_at.min(fetch_deadline)
-                } else {
-                    *fetch_deadline
-                })
+            Role::Follower { fetch_deadline, change_request_at, .. } => {
+                // An observer remains a follower after its fetch timeout.
+                let fetch = Some(*fetch_deadline).filter(|at| *at > now || self.quorum.is_voter());
+                let change = Some(*change_request_at).filter(|at| *at > now && self.needs_voter_change());
+                Instant::soonest([fetch, change])
             }
-            Role::Follower { fetch_deadline, .. } => Some(*fetch_deadline),
             // Starting the epoch waits for the disk, not for a timer, and nothing else happens before it.
             Role::Leader(leader) if !leader.epoch_started => return leader.check_quorum_deadline,
             Role::Leader(leader) => {

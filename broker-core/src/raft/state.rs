@@ -5,7 +5,7 @@
 //! Prospective → Candidate (majority of pre-votes) | Follower, Unattached (lost, timeout)
 //! Candidate   → Leader (majority of votes) | Prospective (timeout) | Unattached (higher epoch)
 //! Leader      → Resigned (shutdown, lost quorum) | Unattached, Follower (higher epoch)
-//! Follower    → Prospective (fetch timeout) | Unattached, Follower (higher epoch)
+//! Follower    → Prospective (fetch timeout of a voter) | Unattached, Follower (higher epoch)
 //! Resigned    → Unattached (next epoch after the election timeout) | Follower (higher epoch)
 //! ```
 //!
@@ -314,7 +314,7 @@ impl QuorumState {
         let same = epoch == self.epoch;
         let prospective = matches!(self.role, Role::Prospective { .. });
         assert!(
-            epoch > self.epoch || (same && (prospective || !self.is_voter())),
+            epoch > self.epoch || (same && prospective),
             "{:?} of epoch {} must not become Unattached in epoch {epoch}",
             self.role.kind(),
             self.epoch

@@ -92,10 +92,11 @@ fn a_killed_leader_is_replaced_after_the_fetch_timeout() {
         cluster.run_until("another leader", secs(10), Cluster::has_converged);
         let took = cluster.now.since(before).as_millis();
         assert!((1_400..6_000).contains(&took), "it took {took} ms");
-        assert_eq!(cluster.raft(cluster.leader().unwrap()).epoch(), 2);
+        let epoch = cluster.raft(cluster.leader().unwrap()).epoch();
+        assert!((2..=3).contains(&epoch), "the vote may be split once, but this is epoch {epoch}");
         cluster.start(leader);
         cluster.run_until("its return", secs(10), Cluster::has_converged);
-        assert_eq!(cluster.raft(leader).epoch(), 2, "the old leader's return causes no election");
+        assert_eq!(cluster.raft(leader).epoch(), epoch, "the old leader's return causes no election");
     }
 }
 
@@ -306,6 +307,33 @@ fn appends_that_are_faster_than_the_disk_do_not_starve_fetches() {
     }
     assert_eq!((cluster.leader(), cluster.raft(leader).epoch()), (Some(leader), epoch));
     assert!(cluster.raft(leader).high_watermark() > Some(200));
+}
+
+#[test]
+fn a_leader_that_handles_one_fetch_for_each_slow_flush_is_replaced() {
+    // Five replicas take turns, so each waits for 3 s, which is longer than the fetch timeout.
+    let (mut cluster, leader) = converged_cluster(12, 3, 3);
+    let epoch = cluster.raft(leader).epoch();
+    cluster.chaos.sync_us = (600_000, 0);
+    for _ in 0..40 {
+        let _ = cluster.append(leader);
+        cluster.run_for(ms(500));
+    }
+    assert!(cluster.raft(leader).epoch() > epoch);
+}
+
+#[test]
+fn an_observer_follows_a_silent_leader_until_it_learns_of_another() {
+    let (mut cluster, leader) = converged_cluster(22, 3, 1);
+    cluster.cut.insert((leader, 11));
+    for _ in 0..100 {
+        cluster.run_for(ms(100));
+        assert_eq!(cluster.raft(11).role(), RaftRole::Follower);
+    }
+
+    cluster.isolate(leader);
+    let follows_another = |c: &Cluster| c.raft(11).leader_and_epoch().0.is_some_and(|id| id != leader);
+    cluster.run_until("the observer's new leader", secs(20), follows_another);
 }
 
 #[test]
@@ -553,6 +581,6 @@ fn a_dead_quorum_does_not_spin() {
     let before = cluster.history.messages;
     cluster.run_for(secs(10));
     let messages = cluster.history.messages - before;
-    // Three replicas query their peers in turn, each once every 20 ms.
+    // Three replicas query their peers, with a pause of 10 ms after each response.
     assert!(messages < 10_000, "{messages} messages in 10 s");
 }

@@ -248,6 +248,7 @@ impl Cluster {
             fetch_max_bytes: 1 << 20,
             fetch_snapshot_max_bytes: 1 << 20,
             has_pre_vote: self.has_pre_vote,
+            observer_has_fetch_timeout: !self.has_pre_vote,
             mutants: Mutants::NONE,
         };
         (self.adjust)(&mut config);
