@@ -49,6 +49,7 @@ use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
+use self::index::PartitionIndex;
 pub use self::metadata_log::MetadataLog;
 use self::state::{Env, State};
 pub use self::transitions::{partition_changed, record_event};
@@ -121,29 +122,43 @@ struct DeferredResponse {
     throttled_until: Option<Instant>,
 }
 
-/// Deadlines of the periodic tasks. `None` means that the task is disabled.
+/// Deadlines of the periodic tasks. `None` means that the task is not scheduled.
 #[derive(Clone, Copy)]
 struct PeriodicTasks {
     fence_stale_broker: Instant,
     write_no_op: Option<Instant>,
     balance_leaders: Option<Instant>,
-    elect_unclean: Instant,
+    elect_unclean: Option<Instant>,
 }
 
 impl PeriodicTasks {
     fn new(now: Instant, config: &NodeConfig) -> PeriodicTasks {
-        let rebalance = config.controller.auto_leader_rebalance;
         PeriodicTasks {
             fence_stale_broker: now + fence_period(config),
             write_no_op: config.metadata.max_idle_interval.map(|idle| now + idle),
-            balance_leaders: rebalance.then(|| now + config.controller.leader_imbalance_check_interval),
-            elect_unclean: now + config.controller.unclean_leader_election_interval,
+            balance_leaders: None,
+            elect_unclean: None,
+        }
+    }
+
+    /// Schedules the elections that are not scheduled. Before Kafka 4.0, a partition must need them
+    /// (`maybeScheduleNextBalancePartitionLeaders`).
+    fn schedule_elections(&mut self, now: Instant, config: &NodeConfig, index: &PartitionIndex) {
+        let is_periodic = config.release.has_periodic_elections;
+        if self.balance_leaders.is_none()
+            && config.controller.auto_leader_rebalance
+            && (is_periodic || index.imbalanced().next().is_some())
+        {
+            self.balance_leaders = Some(now + config.controller.leader_imbalance_check_interval);
+        }
+        if self.elect_unclean.is_none() && (is_periodic || !index.leaderless().is_empty()) {
+            self.elect_unclean = Some(now + config.controller.unclean_leader_election_interval);
         }
     }
 
     fn next(&self) -> Instant {
-        let optional = [self.write_no_op, self.balance_leaders].into_iter().flatten();
-        optional.fold(self.fence_stale_broker.min(self.elect_unclean), Instant::min)
+        let optional = [self.write_no_op, self.balance_leaders, self.elect_unclean].into_iter().flatten();
+        optional.fold(self.fence_stale_broker, Instant::min)
     }
 }
 
@@ -355,19 +370,13 @@ impl Controller {
         self.run_task(ctx, log, |active, env| {
             active.tasks.balance_leaders.filter(|due| *due <= now)?;
             let (outcome, more) = active.state.balance_leaders(env);
-            let delay =
-                if more { IMMEDIATE_RETRY_DELAY } else { config.controller.leader_imbalance_check_interval };
-            active.tasks.balance_leaders = Some(now + delay);
+            active.tasks.balance_leaders = more.then(|| now + IMMEDIATE_RETRY_DELAY);
             Some(outcome)
         });
         self.run_task(ctx, log, |active, env| {
-            if active.tasks.elect_unclean > now {
-                return None;
-            }
+            active.tasks.elect_unclean.filter(|due| *due <= now)?;
             let (outcome, more) = active.state.elect_unclean_leaders(env);
-            let delay =
-                if more { IMMEDIATE_RETRY_DELAY } else { config.controller.unclean_leader_election_interval };
-            active.tasks.elect_unclean = now + delay;
+            active.tasks.elect_unclean = more.then(|| now + IMMEDIATE_RETRY_DELAY);
             Some(outcome)
         });
         self.run_task(ctx, log, |active, _| {
@@ -420,6 +429,7 @@ impl Controller {
             active.apply(batch, base_offset, &outcome, ctx.out.events_wanted);
             active.last_appended = last_offset;
         }
+        active.tasks.schedule_elections(ctx.now.mono, ctx.config, &active.state.index);
         if let Some(broker) = outcome.controlled_shutdown {
             active.state.heartbeats.enter_controlled_shutdown(broker, active.last_appended);
         }

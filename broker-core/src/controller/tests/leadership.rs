@@ -151,3 +151,24 @@ fn no_op_record_is_written_every_half_second() {
     assert_eq!(written.len(), 10);
     assert!(written.iter().all(|r| r.name() == "NoOpRecord"));
 }
+
+#[test]
+fn before_kafka_4_the_interval_of_preferred_elections_starts_with_the_imbalance() {
+    for (version, leader) in [((4, 0), 1), ((3, 9), 2)] {
+        let mut cluster = Cluster::with_brokers(2, &[("leader.imbalance.check.interval.seconds", "60")]);
+        cluster.resign();
+        cluster.config.release = crate::config::Release::nearest(version);
+        cluster.activate(2);
+        cluster.topic("t", &[&[1, 2]], "");
+
+        cluster.advance_with_heartbeats(20_000, &[1, 2]);
+        cluster.advance_with_heartbeats(12_000, &[2]);
+        cluster.start(1);
+        assert_eq!(cluster.alter_isr("t", 0, &[1, 2]).error_code, 0);
+        cluster.advance_with_heartbeats(40_000, &[1, 2]);
+        assert_eq!(cluster.partition("t", 0).leader, leader, "{version:?}");
+
+        cluster.advance_with_heartbeats(20_000, &[1, 2]);
+        assert_eq!(cluster.partition("t", 0).leader, 1, "{version:?}");
+    }
+}
