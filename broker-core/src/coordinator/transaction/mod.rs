@@ -76,6 +76,8 @@ pub struct TransactionCoordinator {
     requests: SortedMap<u64, AddRequest>,
     last_request: u64,
     due: Option<Instant>,
+    /// The time of the first metadata, at which Kafka starts its coordinator.
+    started_at: Option<Instant>,
     stopped: bool,
 }
 
@@ -85,6 +87,7 @@ impl TransactionCoordinator {
     /// Updates the set of led partitions from the metadata. New ones are loaded by the next
     /// [`TransactionCoordinator::advance`].
     pub fn on_metadata(&mut self, ctx: &mut Ctx<'_>, replicas: &mut ReplicaManager, image: &MetadataImage) {
+        self.started_at.get_or_insert(ctx.now.mono);
         let led: SortedMap<i32, i32> = match image.topics.topic_named(TRANSACTION_TOPIC) {
             None => SortedMap::new(),
             Some(topic) => (topic.partitions.iter())
@@ -132,7 +135,8 @@ impl TransactionCoordinator {
             let Some(epoch) = replicas.state_leader_epoch(state_partition) else { continue };
             let mut cx = Cx { ctx, image, replicas, added: &mut added };
             self.loading.remove(&partition);
-            if let Ok(shard) = TransactionShard::load(&mut cx, partition, epoch) {
+            let started_at = self.started_at.expect("only metadata makes this broker load a partition");
+            if let Ok(shard) = TransactionShard::load(&mut cx, partition, epoch, started_at) {
                 self.shards.insert(partition, shard);
                 self.waiting.insert(partition);
                 progressed = true;
@@ -407,6 +411,9 @@ impl TransactionCoordinator {
         }
         let mut added = Vec::new();
         shard.handle_outcome(&mut Cx { ctx, image, replicas, added: &mut added }, call, outcome);
+        for shard in self.shards.values_mut().filter(|shard| shard.has_failed_completions()) {
+            shard.retry_completions(&mut Cx { ctx, image, replicas, added: &mut added });
+        }
         self.finish_call(ctx, added);
     }
 

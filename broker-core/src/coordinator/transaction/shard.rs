@@ -31,8 +31,6 @@ use crate::replica::{ReplicaManager, StatePartition};
 
 /// Maximum decompressed size of a batch, in bytes.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
-/// Delay before a failed write of a completion record is retried.
-const RETRY_BACKOFF: Nanos = Nanos::from_millis(100);
 
 /// Context of a call into a shard.
 pub(super) struct Cx<'c, 'a> {
@@ -101,7 +99,7 @@ pub struct TransactionShard {
     pub(super) entries: BTreeMap<Arc<str>, Entry>,
     writes: VecDeque<Write>,
     markers: Markers,
-    /// Completion records whose write failed, retried at `retry_at`.
+    /// Completion records whose write failed. See [`TransactionShard::retry_completions`].
     incomplete: Vec<(Arc<str>, Transaction)>,
     retry_at: Option<Instant>,
     abort_check: Instant,
@@ -111,11 +109,13 @@ pub struct TransactionShard {
 }
 
 impl TransactionShard {
-    /// Loads the partition and resumes the completion of decided transactions.
+    /// Loads the partition and resumes the completion of decided transactions. The periodic checks count from
+    /// `started_at`, the start of the coordinator.
     pub(super) fn load(
         cx: &mut Cx<'_, '_>,
         partition: i32,
         epoch: i32,
+        started_at: Instant,
     ) -> Result<TransactionShard, ErrorCode> {
         let now = cx.ctx.now.mono;
         let mut shard = TransactionShard {
@@ -126,8 +126,8 @@ impl TransactionShard {
             markers: Markers::default(),
             incomplete: Vec::new(),
             retry_at: None,
-            abort_check: now + cx.ctx.config.transactions.abort_interval,
-            expiry_check: now + cx.ctx.config.transactions.expiry_interval,
+            abort_check: next_run(started_at, now, cx.ctx.config.transactions.abort_interval),
+            expiry_check: next_run(started_at, now, cx.ctx.config.transactions.expiry_interval),
             open: 0,
         };
         shard.read(cx)?;
@@ -409,7 +409,7 @@ impl TransactionShard {
                 }
                 Err(ErrorCode::COORDINATOR_NOT_AVAILABLE) => {
                     self.incomplete.push((id, next));
-                    self.retry_at = Some(cx.ctx.now.mono + RETRY_BACKOFF);
+                    self.retry_at.get_or_insert(cx.ctx.now.mono + cx.ctx.config.lifecycle.request_timeout);
                 }
                 // This broker has lost the log. The next coordinator completes the transaction.
                 Err(_) => {}
@@ -510,6 +510,22 @@ impl TransactionShard {
         self.write_change(cx, id, &next.clone(), DeferredEvent::Complete { id: id.clone(), next });
     }
 
+    /// Writes the completion records again whose write has failed.
+    ///
+    /// Kafka does so whenever the thread that sends markers wakes up (`retryLogAppends`): for any marker of this
+    /// broker, or else after `request.timeout.ms`. Until then, the producer gets CONCURRENT_TRANSACTIONS.
+    pub(super) fn retry_completions(&mut self, cx: &mut Cx<'_, '_>) {
+        self.retry_at = None;
+        for (id, next) in core::mem::take(&mut self.incomplete) {
+            self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::Complete { id, next });
+        }
+    }
+
+    /// Returns true if a completion record waits for a retry.
+    pub(super) fn has_failed_completions(&self) -> bool {
+        !self.incomplete.is_empty()
+    }
+
     fn on_markers_written(&mut self, cx: &mut Cx<'_, '_>, written: Vec<MarkerResult>) {
         for MarkerResult { id, partition, error } in written {
             let Some(entry) = self.entries.get_mut(&id) else { continue };
@@ -562,10 +578,7 @@ impl TransactionShard {
         let written = self.markers.on_timer(cx.image, now);
         self.on_markers_written(cx, written);
         if self.retry_at.is_some_and(|index| index <= now) {
-            self.retry_at = None;
-            for (id, next) in core::mem::take(&mut self.incomplete) {
-                self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::Complete { id, next });
-            }
+            self.retry_completions(cx);
         }
         if advance_if_due(&mut self.abort_check, now, cx.ctx.config.transactions.abort_interval) {
             self.abort_timed_out(cx, ids);
@@ -654,13 +667,19 @@ impl TransactionShard {
     }
 }
 
-/// Returns true if a periodic deadline is due, and then moves it one interval past `now`.
+/// Returns true if a periodic deadline is due, and then moves it to its next run.
 fn advance_if_due(deadline: &mut Instant, now: Instant, interval: Nanos) -> bool {
     if *deadline > now {
         return false;
     }
-    *deadline = now + interval;
+    *deadline = next_run(*deadline, now, interval);
     true
+}
+
+/// Returns the first run after `now` of a task that runs at a fixed rate from `start`.
+fn next_run(start: Instant, now: Instant, interval: Nanos) -> Instant {
+    let runs = now.since(start).0 / interval.0.max(1) + 1;
+    start + Nanos(runs * interval.0)
 }
 
 fn respond_added(cx: &mut Cx<'_, '_>, waiter: AddWaiter, error: ErrorCode) {

@@ -457,6 +457,69 @@ fn timed_out_transaction_is_aborted_and_its_producer_continues() {
     assert_eq!(read(&mut lab, 0, true), ["in time"]);
 }
 
+#[test]
+fn the_check_for_timeouts_counts_from_the_start_of_the_broker() {
+    for idle_ms in [0, 13_000, 26_000] {
+        let mut lab = cluster(3, 1, 1);
+        let mut producer = Producer { timeout_ms: 1_000, ..Producer::new("shop-tx") };
+        producer.init(&mut lab);
+        lab.run(idle_ms);
+        producer.produce(&mut lab, 0, "slow").unwrap();
+
+        let is_aborted = |lab: &TestCluster| state(lab, "shop-tx") == Some(TransactionState::CompleteAbort);
+        lab.run_until(12_000, "the abort", is_aborted);
+        let registered = |event: &Event| matches!(event, Event::BrokerRegistered { .. });
+        let started = lab.first(0, registered).unwrap().0;
+        assert!((lab.ms() - started) % 10_000 < 500, "aborted at {} ms, started at {started} ms", lab.ms());
+    }
+}
+
+#[test]
+fn a_refused_completion_is_written_again_after_the_request_timeout() {
+    let mut lab = cluster_with(3, 1, 1, &[("min.insync.replicas", "2")]);
+    let mut producer = Producer::new("shop-tx");
+    producer.init(&mut lab);
+    producer.produce(&mut lab, 0, "a").unwrap();
+    let set_min_isr = |lab: &mut TestCluster, value: &'static str| {
+        let config = incremental_alter_configs_request::AlterableConfig {
+            name: "min.insync.replicas".into(),
+            config_operation: 0,
+            value: Some(value.into()),
+        };
+        let resource = incremental_alter_configs_request::AlterConfigsResource {
+            resource_type: 2,
+            resource_name: STATE.into(),
+            configs: vec![config],
+        };
+        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+        let to = coordinator(lab, "shop-tx");
+        assert_eq!(call(lab, to, 1, &request, |r| r.responses[0].error_code), Some(0));
+    };
+
+    // The marker waits for the dead broker to be fenced, and the ISR is then too small for the completion.
+    let decided = |lab: &TestCluster| state(lab, "shop-tx") == Some(TransactionState::PrepareCommit);
+    let busy = [coordinator(&lab, "shop-tx"), leader(&lab, DATA, 0)];
+    let follower = (1..=3).find(|id| !busy.contains(id)).unwrap();
+    set_min_isr(&mut lab, "3");
+    let request = EndTxnRequest {
+        transactional_id: producer.id.into(),
+        producer_id: producer.producer_id,
+        producer_epoch: producer.epoch,
+        committed: true,
+    };
+    let mut client = lab.dial(&format!("broker-{}", busy[0]), Listener::Broker);
+    lab.send(&mut client, 5, &request);
+    lab.run_until(5_000, "the decision is committed", decided);
+    lab.kill(&format!("broker-{follower}"));
+    lab.run(15_000);
+
+    set_min_isr(&mut lab, "2");
+    lab.run(15_000);
+    assert!(decided(&lab), "nothing wakes the sender of markers");
+    lab.run(15_000);
+    assert_eq!(state(&lab, "shop-tx"), Some(TransactionState::CompleteCommit));
+}
+
 /// `transaction.partition.verification.enable` affects only older producers. In transaction version 2 a write
 /// always adds its partition.
 #[test]
