@@ -76,7 +76,6 @@ const IGNORED: &[(&str, &str)] = &[
     ("delete.records.purgatory.", PURGATORY),
     ("fetch.purgatory.", PURGATORY),
     ("follower.fetch.last.tiered.offset.enable", TIERED),
-    ("group.consumer.regex.refresh.interval.ms", "regular expressions are resolved again when topics change"),
     ("group.coordinator.background.threads", THREADS),
     ("group.coordinator.cached.buffer.max.bytes", BUFFERS),
     ("group.coordinator.threads", THREADS),

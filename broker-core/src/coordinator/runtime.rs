@@ -4,7 +4,8 @@
 //! topic that it leads, loaded from the log when leadership starts and dropped when it ends. A request
 //! computes records from the shard's state without changing it. The records are appended as one batch and
 //! replayed immediately if the append succeeds; the response waits until the high watermark has passed them.
-//! A failed append therefore leaves no trace, and every acknowledged change survives a failover.
+//! A failed append therefore leaves no trace, and every acknowledged change survives a failover. A write that
+//! timed out stays in the log, and takes effect when the high watermark passes it.
 //!
 //! A shard's writes are executed in order, right after the call that made them.
 //! `group.coordinator.append.linger.ms` has no effect, because processing takes no simulated time.
@@ -354,23 +355,8 @@ impl<S: Shard> Runtime<S> {
                     };
                     (result, deferred)
                 }
-                Write::Barrier { deferred } => match slot.pending.back() {
-                    None if is_committed(parts.replicas, state_partition, slot.epoch, slot.written) => {
-                        self.complete(parts, partition, deferred, Ok(()), &mut queue);
-                        continue;
-                    }
-                    // As `CoordinatorRuntime.waitForPendingWrites`: a response must not show uncommitted state.
-                    None => (Ok(slot.written), deferred),
-                    Some(last) => {
-                        let (required_offset, deadline) = (last.required_offset, last.deadline);
-                        slot.pending.push_back(PendingWrite {
-                            required_offset,
-                            deadline,
-                            deferred: Some(deferred),
-                        });
-                        continue;
-                    }
-                },
+                // As `CoordinatorRuntime.waitForPendingWrites`: a response must not show uncommitted state.
+                Write::Barrier { deferred } => (Ok(slot.written), deferred),
             };
             match result {
                 // Complete immediately only if nothing is pending, so that writes complete in order.
@@ -415,10 +401,14 @@ impl<S: Shard> Runtime<S> {
     pub fn on_signal(&mut self, parts: &mut BrokerParts<'_, '_>, signal: &StatePartitionEvent) {
         assert_eq!(signal.topic, self.topic);
         match signal.change {
-            StateChange::BecameLeader { epoch } => {
-                self.unload(parts, signal.partition);
-                self.load(parts, signal.partition, epoch);
-            }
+            StateChange::BecameLeader { epoch } => match self.shards.get_mut(&signal.partition) {
+                // The log has not changed, so timers and rebalances go on (`scheduleLoadOperation`).
+                Some(slot) => {
+                    slot.epoch = epoch;
+                    self.emit_loaded(parts.ctx, signal.partition, epoch);
+                }
+                None => self.load(parts, signal.partition, epoch),
+            },
             StateChange::LostLeadership => self.unload(parts, signal.partition),
             StateChange::Committed { high_watermark } => {
                 self.on_commit(parts, signal.partition, high_watermark);
@@ -442,11 +432,16 @@ impl<S: Shard> Runtime<S> {
         }
         shard.on_commit(log.high_watermark);
         self.shards.insert(partition, Slot { epoch, shard, written: offset, pending: VecDeque::new() });
-        parts.ctx.event(|| Event::CoordinatorLoaded {
-            partition: TopicPartition { topic: self.topic.clone(), partition },
+        self.emit_loaded(parts.ctx, partition, epoch);
+        let _ = self.with(parts, partition, |shard, cx| shard.on_loaded(cx));
+    }
+
+    fn emit_loaded(&self, ctx: &mut Ctx<'_>, partition: i32, epoch: i32) {
+        let topic = &self.topic;
+        ctx.event(|| Event::CoordinatorLoaded {
+            partition: TopicPartition { topic: topic.clone(), partition },
             epoch,
         });
-        let _ = self.with(parts, partition, |shard, cx| shard.on_loaded(cx));
     }
 
     /// Drops a shard and fails its pending requests with NOT_COORDINATOR.

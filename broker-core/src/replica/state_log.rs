@@ -17,7 +17,7 @@ use super::partition::PartitionIx;
 use super::session::{TopicKey, TopicRef};
 use crate::ctx::Ctx;
 use crate::log::{LeaderAppendParams, Origin, Verification};
-use crate::metadata::MetadataImage;
+use crate::metadata::{GROUP_TOPIC, MetadataImage};
 
 /// A partition of a coordinator's topic.
 #[derive(Clone, Copy, Debug)]
@@ -153,7 +153,10 @@ impl ReplicaManager {
             verification,
             transaction_version: 0,
         };
-        let appended = self.append_to_leader(ctx, -1, ix, batch, log_params, &mut part, &mut effects);
+        // With acks=1, the append does not check the size of the ISR (`CoordinatorPartitionWriter.append`).
+        let is_runtime = ctx.config.release.has_coordinator_runtime && target.topic == GROUP_TOPIC;
+        let acks = if is_runtime { 1 } else { -1 };
+        let appended = self.append_to_leader(ctx, acks, ix, batch, log_params, &mut part, &mut effects);
         for effect in effects {
             if effect.high_watermark_moved {
                 self.complete_produces(ctx, image, effect.partition_ix);

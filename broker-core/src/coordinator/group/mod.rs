@@ -50,6 +50,8 @@ pub enum DeferredEvent {
     Committed(alloc::boxed::Box<PendingCommit>),
     /// The response to an OffsetFetch that requires stable offsets.
     Fetched(alloc::boxed::Box<PendingFetch>),
+    /// The response to a Heartbeat, with the error code that it has if the earlier writes are committed.
+    Heartbeat { token: RequestToken, error: ErrorCode },
     /// The leader's assignment of a classic group.
     AssignmentStored { group: Arc<str>, generation: i32, assignments: SortedMap<Arc<str>, Bytes> },
     /// A static member that rejoined.
@@ -163,6 +165,10 @@ impl Shard for GroupShard {
         match deferred {
             DeferredEvent::Committed(pending) => pending.complete(cx, result),
             DeferredEvent::Fetched(pending) => pending.complete(cx, result),
+            DeferredEvent::Heartbeat { token, error } => {
+                let error = result.map_or_else(rebalance::map_append_error, |()| error);
+                responses::respond_heartbeat(cx.ctx, token, error);
+            }
             DeferredEvent::AssignmentStored { group, generation, assignments } => {
                 self.classic.on_assignment_stored(cx, &group, generation, &assignments, result);
             }
@@ -204,14 +210,11 @@ impl Shard for GroupShard {
 
     fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>, delta: &ImageDelta) {
         let topics = !delta.topics_created.is_empty() || !delta.topics_deleted.is_empty();
-        // ACLs decide which topics a regular expression matches.
-        if topics
-            || delta.everything
-            || delta.security
-            || !delta.partitions.is_empty()
-            || !delta.brokers.is_empty()
-        {
+        if topics || delta.everything || !delta.partitions.is_empty() || !delta.brokers.is_empty() {
             self.consumer.on_topics_changed();
+        }
+        if delta.everything || !delta.topics_created.is_empty() {
+            self.consumer.on_topics_created(cx.image.offset);
         }
         if !delta.topics_deleted.is_empty() && !self.mutants.has(Mutant::OffsetsOutliveTopic) {
             let deleted: Vec<(Arc<str>, Uuid)> =

@@ -194,7 +194,6 @@ fn join_as_known(
         State::PreparingRebalance => update_and_rebalance(cx, group, member, join),
         State::CompletingRebalance if same => {
             let leader = group.leader.clone().unwrap_or_default();
-            group.renew_session(member, cx.now());
             respond_joined(cx, group, join.token, member, &leader, false);
         }
         State::CompletingRebalance => update_and_rebalance(cx, group, member, join),
@@ -202,7 +201,6 @@ fn join_as_known(
         State::Stable if is_leader || !same => update_and_rebalance(cx, group, member, join),
         State::Stable => {
             let leader = group.leader.clone().unwrap_or_default();
-            group.renew_session(member, cx.now());
             respond_joined(cx, group, join.token, member, &leader, false);
         }
         State::Empty | State::Dead => return Err(ErrorCode::UNKNOWN_MEMBER_ID),

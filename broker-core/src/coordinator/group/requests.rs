@@ -19,7 +19,7 @@ use wire::{ApiKey, ErrorCode};
 use super::classic::State;
 use super::consumer;
 use super::membership::Sender;
-use super::responses::{respond_join_error, respond_sync};
+use super::responses::{respond_heartbeat, respond_join_error, respond_sync};
 use super::{DeferredEvent, DeleteGroupResult, GroupCoordinator, GroupShard};
 use crate::coordinator::runtime::{BrokerParts, ShardCx};
 use crate::ctx::Ctx;
@@ -368,16 +368,22 @@ impl GroupCoordinator {
     ) {
         let result = self.with_group(parts, &request.group_id, |shard, cx| {
             let handled = shard.consumer_classic_heartbeat(cx, request);
-            handled.unwrap_or_else(|| shard.classic.heartbeat(cx, request))
+            let error = handled.unwrap_or_else(|| shard.classic.heartbeat(cx, request));
+            let is_accepted = matches!(error, ErrorCode::NONE | ErrorCode::REBALANCE_IN_PROGRESS);
+            if is_accepted && cx.ctx.config.release.has_coordinator_runtime {
+                cx.after_commit(DeferredEvent::Heartbeat { token, error });
+            } else {
+                respond_heartbeat(cx.ctx, token, error);
+            }
         });
-        let error_code = match result {
-            Ok(error) => error.0,
+        match result {
+            Ok(()) => {}
             // A coordinator that is still loading reports success, so that members stay in the group.
-            Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => ErrorCode::NONE.0,
-            Err(error) => error.0,
-        };
-        let response = HeartbeatResponse { error_code, ..HeartbeatResponse::default() };
-        parts.ctx.net.respond(parts.ctx.out, token, &response);
+            Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => {
+                respond_heartbeat(parts.ctx, token, ErrorCode::NONE)
+            }
+            Err(error) => respond_heartbeat(parts.ctx, token, error),
+        }
     }
 
     /// LeaveGroup (13).

@@ -13,6 +13,7 @@ use wire::timer::Timer;
 
 use super::Cx;
 use super::classic::{ClassicGroup, Member, State};
+use crate::ctx::Ctx;
 use crate::event::{Event, GroupAssignment, Peer, TopicPartition};
 use crate::net::RequestToken;
 
@@ -27,6 +28,11 @@ pub(super) fn transition_to(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, to: S
     group.state = to;
     group.state_timestamp_ms = cx.now_ms();
     cx.event(|| Event::GroupStateChanged { group: id, from: Some(from), to: to.name(), generation });
+}
+
+pub(super) fn respond_heartbeat(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
+    let response = HeartbeatResponse { error_code: error.0, ..HeartbeatResponse::default() };
+    ctx.net.respond(ctx.out, token, &response);
 }
 
 pub(super) fn emit_expiry(cx: &mut Cx<'_, '_>, member: &Arc<str>, timer: Option<Timer>) {

@@ -350,6 +350,22 @@ fn static_member_keeps_its_assignment_on_rejoin() {
 }
 
 #[test]
+fn a_regex_is_resolved_after_the_heartbeat_and_at_most_every_ten_seconds() {
+    let mut fixture = Fixture::new(&[], &[("orders-eu", 2)]);
+    let mut a = Consumer { regex: Some("orders-.*".into()), ..Consumer::new("g", "a", &[]) };
+    a.heartbeat(&mut fixture).unwrap();
+    fixture.create("orders-us", 1);
+
+    let mut owned = sizes(&[&a]);
+    for _ in 0..4 {
+        fixture.lab.run(4_000);
+        a.heartbeat(&mut fixture).unwrap();
+        owned.extend(sizes(&[&a]));
+    }
+    assert_eq!(owned, [0, 2, 2, 2, 3]);
+}
+
+#[test]
 fn topic_growth_or_regex_match_bumps_the_epoch() {
     let mut fixture = Fixture::new(&[], &[("orders-eu", 2), ("other", 2)]);
     let regex = Some("orders-.*".to_string());

@@ -332,6 +332,75 @@ fn commit(fixture: &mut Fixture, member: &str, generation: i32, partition: i32) 
     fixture.lab.call(&mut fixture.client, 8, &request, |r| ErrorCode(r.topics[0].partitions[0].error_code))
 }
 
+/// Returns a stable group whose offsets are on the brokers 1 and 2, and need both.
+fn replicated_group() -> (Fixture, ClassicConsumer) {
+    let settings = [NO_INITIAL_DELAY[0], ("min.insync.replicas", "2")];
+    let mut lab = TestCluster::new(2, 1, &settings);
+    lab.start_all();
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
+    let mut client = lab.dial("broker-1", Listener::Broker);
+
+    let replicas =
+        create_topics_request::CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1, 2] };
+    let topic = create_topics_request::CreatableTopic {
+        name: "__consumer_offsets".into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: vec![replicas],
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
+    assert_eq!(lab.call(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
+
+    let mut fixture = Fixture { lab, client };
+    fixture.create("purchases", 4);
+    fixture.lab.run(2_000);
+    let mut member = ClassicConsumer::new();
+    assert_eq!(member.join(&mut fixture), ErrorCode::NONE);
+    (fixture, member)
+}
+
+#[test]
+fn with_a_small_isr_commits_and_heartbeats_time_out_and_the_commit_survives() {
+    let (mut fixture, mut member) = replicated_group();
+    fixture.lab.kill("broker-2");
+    fixture.lab.run(12_000);
+    assert_eq!(member.heartbeat(&mut fixture), ErrorCode::NONE, "no write is pending");
+
+    let start = fixture.lab.ms();
+    assert_eq!(commit(&mut fixture, &member.id, member.generation, 0), ErrorCode::COORDINATOR_NOT_AVAILABLE);
+    assert_eq!(member.heartbeat(&mut fixture), ErrorCode::COORDINATOR_NOT_AVAILABLE);
+    assert_eq!((fixture.lab.ms() - start) / 1_000, 10, "each waits for offsets.commit.timeout.ms");
+    assert!(fixture.view("g").committed.is_empty());
+
+    fixture.lab.start("broker-2");
+    fixture.lab.run(10_000);
+    assert_eq!(member.heartbeat(&mut fixture), ErrorCode::NONE);
+    assert_eq!(fixture.view("g").committed.len(), 1);
+}
+
+#[test]
+fn a_coordinator_keeps_its_sessions_when_only_its_leader_epoch_grows() {
+    let (mut fixture, _) = replicated_group();
+    let epoch = |fixture: &Fixture| fixture.lab.node("broker-1").group("g").unwrap().0;
+    let before = epoch(&fixture);
+    fixture.lab.run(30_000);
+
+    let partition = alter_partition_reassignments_request::ReassignablePartition {
+        partition_index: 0,
+        replicas: Some(vec![1]),
+    };
+    let topic = alter_partition_reassignments_request::ReassignableTopic {
+        name: "__consumer_offsets".into(),
+        partitions: vec![partition],
+    };
+    let request = AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
+    assert_eq!(fixture.lab.call(&mut fixture.client, 0, &request, |r| r.error_code), 0);
+    fixture.lab.run(16_000);
+    assert!(epoch(&fixture) > before);
+    assert_eq!(fixture.view("g").state, "Empty", "the session of 45 s has expired");
+}
+
 #[test]
 fn classic_member_may_commit_retained_partitions_in_an_older_generation() {
     let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);

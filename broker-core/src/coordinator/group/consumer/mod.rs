@@ -201,6 +201,13 @@ impl ConsumerGroups {
             group.transient.stale = true;
         }
     }
+
+    /// Records that the metadata up to `offset` has topics that regular expressions may match.
+    pub fn on_topics_created(&mut self, offset: i64) {
+        for group in self.groups.values_mut() {
+            group.transient.new_topics_offset = offset;
+        }
+    }
 }
 
 fn replay_regex(
@@ -213,7 +220,11 @@ fn replay_regex(
         Some(value) => {
             let topics: SortedSet<Arc<str>> =
                 value.topics.iter().map(|topic| Arc::from(topic.as_str())).collect();
-            let resolved = state::ResolvedRegex { topics: Arc::new(topics), version: value.version };
+            let resolved = state::ResolvedRegex {
+                topics: Arc::new(topics),
+                version: value.version,
+                timestamp_ms: value.timestamp,
+            };
             group.regexes.insert(Arc::from(regex), resolved);
         }
     }

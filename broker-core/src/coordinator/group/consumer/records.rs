@@ -136,11 +136,11 @@ pub fn push_current(records: &mut Records, group: &str, member: &Member) {
 }
 
 /// Appends the topics that a regular expression resolves to.
-pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &ResolvedRegex, now_ms: i64) {
+pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &ResolvedRegex) {
     let value = ConsumerGroupRegularExpressionValue {
         topics: resolved.topics.iter().map(text).collect(),
         version: resolved.version,
-        timestamp: now_ms,
+        timestamp: resolved.timestamp_ms,
     };
     let value = GroupValue::ConsumerGroupRegularExpression(value);
     push(records, &regex_key(group, regex), Some(&value));

@@ -200,6 +200,8 @@ pub struct ResolvedRegex {
     pub topics: TopicNames,
     /// Metadata offset at which the expression was resolved.
     pub version: i64,
+    /// Wall-clock time at which it was resolved, in milliseconds.
+    pub timestamp_ms: i64,
 }
 
 /// Group state that is not persisted: timers, and the last emitted events.
@@ -215,6 +217,8 @@ pub struct TransientState {
     pub syncs: SortedMap<Arc<str>, Instant>,
     /// Topics may have changed since the metadata hash was computed.
     pub stale: bool,
+    /// Offset of the last metadata that created topics.
+    pub new_topics_offset: i64,
     /// Lower bound on the earliest of these deadlines.
     pub due: Option<Instant>,
     /// Group state in the last emitted event.

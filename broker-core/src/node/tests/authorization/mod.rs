@@ -373,6 +373,10 @@ fn regular_expression_matches_only_topics_that_the_member_may_describe() {
         topic_partitions: Some(Vec::new()),
         ..Default::default()
     };
+    let member_epoch = cluster.lab.call(&mut alice, 1, &request, |r| r.member_epoch);
+    cluster.lab.run(5_000);
+
+    let request = ConsumerGroupHeartbeatRequest { member_epoch, ..request };
     let assigned: Vec<_> = cluster.lab.call(&mut alice, 1, &request, |r| {
         r.assignment.unwrap().topic_partitions.iter().map(|topic| topic.topic_id).collect()
     });

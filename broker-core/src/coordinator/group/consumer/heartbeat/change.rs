@@ -1,7 +1,6 @@
 //! Consequences of a member change: regular expression resolution, a new group epoch, new targets, and the
 //! member's next reconciliation step. Each may produce records.
 
-use alloc::borrow::Cow;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -23,6 +22,9 @@ use crate::net::RequestToken;
 
 /// Maximum size of a compiled regular expression, in bytes.
 const REGEX_LIMIT: usize = 1 << 20;
+
+/// Minimum time between two resolutions of a group's regular expressions (`REGEX_BATCH_REFRESH_MIN_INTERVAL_MS`).
+const REGEX_MIN_REFRESH_INTERVAL_MS: i64 = 10_000;
 
 /// Compiles a regular expression with RE2 syntax, anchored to match whole topic names.
 pub(super) fn compile(pattern: &str) -> Result<Regex, GroupError> {
@@ -71,10 +73,9 @@ impl MemberChange<'_> {
         }
         let resubscribed =
             |before: &Member| before.topics != self.member.topics || before.regex != self.member.regex;
-        let mut bump = self.before.is_none_or(resubscribed);
+        let bump = self.before.is_none_or(resubscribed);
         // A view of the group with the change applied.
-        let mut draft = GroupDraft { regexes: Cow::Borrowed(&group.regexes), group, change: &self };
-        bump |= draft.resolve(cx, records)?;
+        let draft = GroupDraft { group, change: &self };
         let (mut epoch, mut target_epoch) = (group.epoch, group.target_epoch);
         if bump || group.transient.stale {
             let hash = metadata_hash(cx.image, &draft.all_subscribed_topics());
@@ -107,6 +108,7 @@ impl MemberChange<'_> {
         if self.before.is_none() || !moved.same_assignment(&self.member) {
             push_current(records, id, &moved);
         }
+        draft.refresh_regexes(cx, epoch, records)?;
         self.member = moved;
         Ok(ChangeResult { member: self.member })
     }
@@ -116,7 +118,6 @@ impl MemberChange<'_> {
 struct GroupDraft<'a> {
     group: &'a ConsumerGroup,
     change: &'a MemberChange<'a>,
-    regexes: Cow<'a, SortedMap<Arc<str>, ResolvedRegex>>,
 }
 
 impl GroupDraft<'_> {
@@ -130,53 +131,76 @@ impl GroupDraft<'_> {
     }
 
     fn subscribed_topics(&self, member: &Member) -> TopicNames {
-        subscribed_topics(&self.regexes, member)
+        subscribed_topics(&self.group.regexes, member)
     }
 
     /// Returns the topics that any member subscribes to.
     fn all_subscribed_topics(&self) -> SortedSet<Arc<str>> {
-        all_subscribed_topics(&self.regexes, self.members())
+        all_subscribed_topics(&self.group.regexes, self.members())
     }
 
-    /// Resolves the regular expressions if one is new or the topics have changed. Returns true if that
-    /// requires a new group epoch.
-    fn resolve(&mut self, cx: &Cx<'_, '_>, records: &mut Records) -> Result<bool, GroupError> {
-        let pattern = &self.change.member.regex;
-        let is_new = !pattern.is_empty() && !self.regexes.contains_key(pattern);
-        let unused: Vec<Arc<str>> = (self.regexes.keys())
-            .filter(|known| !self.members().any(|member| member.regex == **known))
-            .cloned()
-            .collect();
-        if !is_new && unused.is_empty() && (!self.group.transient.stale || self.regexes.is_empty()) {
-            return Ok(false);
+    /// Removes the unused regular expressions, and resolves the others if that is due. If they match other topics than
+    /// before, the group gets the epoch after `epoch`.
+    ///
+    /// Kafka resolves them in the background (`maybeUpdateRegularExpressions`), so a member gets the partitions only
+    /// with its next heartbeat.
+    fn refresh_regexes(&self, cx: &Cx<'_, '_>, epoch: i32, records: &mut Records) -> Result<(), GroupError> {
+        let group = self.group;
+        if group.regexes.is_empty() && self.change.member.regex.is_empty() {
+            return Ok(());
         }
+
         let patterns: SortedSet<Arc<str>> =
             self.members().map(|member| member.regex.clone()).filter(|pattern| !pattern.is_empty()).collect();
+        for unused in group.regexes.keys().filter(|known| !patterns.contains(*known)) {
+            push_regex_tombstone(records, &group.id, unused);
+        }
+        if !self.is_refresh_due(cx, &patterns) {
+            return Ok(());
+        }
+
         let access = cx.ctx.access(cx.image, self.change.token);
         let may_see = |topic: &str| {
             access.as_ref().is_none_or(|a| a.allows(Operation::Describe, ResourceType::Topic, topic))
         };
-        let mut changed = false;
-        let mut regexes = self.regexes.clone().into_owned();
+        let mut has_changed = false;
+        let mut regexes = SortedMap::new();
         for pattern in patterns {
             let compiled = compile(&pattern)?;
             let topics: SortedSet<Arc<str>> = (cx.image.topics.iter_by_name())
                 .filter(|topic| compiled.is_match(topic.name.as_bytes()) && may_see(&topic.name))
                 .map(|topic| topic.name.clone())
                 .collect();
-            if regexes.get(&pattern).is_none_or(|known| *known.topics != topics) {
-                let resolved = ResolvedRegex { topics: Arc::new(topics), version: cx.image.offset };
-                push_regex(records, &self.group.id, &pattern, &resolved, cx.now_ms());
-                regexes.insert(pattern, resolved);
-                changed = true;
-            }
+            has_changed |=
+                group.regexes.get(&pattern).map_or(!topics.is_empty(), |known| *known.topics != topics);
+            let resolved = ResolvedRegex {
+                topics: Arc::new(topics),
+                version: cx.image.offset,
+                timestamp_ms: cx.now_ms(),
+            };
+            push_regex(records, &group.id, &pattern, &resolved);
+            regexes.insert(pattern, resolved);
         }
-        for pattern in unused {
-            push_regex_tombstone(records, &self.group.id, &pattern);
-            regexes.remove(&pattern);
+
+        if has_changed {
+            let hash = metadata_hash(cx.image, &all_subscribed_topics(&regexes, self.members()));
+            push_epoch(records, &group.id, epoch + 1, hash);
         }
-        self.regexes = Cow::Owned(regexes);
-        Ok(changed)
+        Ok(())
+    }
+
+    /// Returns true if a pattern is new, topics were created, or the last resolution is old. Only the last of these
+    /// reveals a change of the ACLs.
+    fn is_refresh_due(&self, cx: &Cx<'_, '_>, patterns: &SortedSet<Arc<str>>) -> bool {
+        let group = self.group;
+        // All expressions of a group are resolved together.
+        let Some(last) = group.regexes.values().next() else { return true };
+        let age_ms = cx.now_ms() - last.timestamp_ms;
+
+        age_ms > REGEX_MIN_REFRESH_INTERVAL_MS
+            && (patterns.iter().any(|pattern| !group.regexes.contains_key(pattern))
+                || last.version < group.transient.new_topics_offset
+                || age_ms > cx.ctx.config.static_number("group.consumer.regex.refresh.interval.ms"))
     }
 
     fn compute_targets(
@@ -194,7 +218,7 @@ impl GroupDraft<'_> {
             cx,
             self.group,
             (assignor, epoch),
-            &self.regexes,
+            &self.group.regexes,
             self.members(),
             previous_target,
             records,
