@@ -7,7 +7,7 @@
 //! listed replicas counts towards the rate, but only out-of-sync replicas are delayed, so a throttle never
 //! removes a replica from the ISR.
 
-use wire::sans_io::Instant;
+use wire::sans_io::{Instant, Nanos};
 
 use super::rate::{Bound, Rate};
 use crate::config::quota::SampleWindow;
@@ -28,12 +28,21 @@ pub struct ReplicationQuota {
     bound: Option<Bound>,
     rate: Rate,
     used: bool,
+    /// While the quota is not used: the end of the current sample.
+    sample_end: Instant,
+    sample_length: Nanos,
 }
 
 impl ReplicationQuota {
     /// Creates an unlimited quota.
     pub fn new(window: SampleWindow) -> ReplicationQuota {
-        ReplicationQuota { bound: None, rate: Rate::simple(window), used: false }
+        ReplicationQuota {
+            bound: None,
+            rate: Rate::simple(window),
+            used: false,
+            sample_end: Instant::default(),
+            sample_length: Nanos::from_millis(window.length_ms()),
+        }
     }
 
     /// Sets or clears the rate, in bytes per second. Recorded usage is kept.
@@ -56,6 +65,21 @@ impl ReplicationQuota {
     /// Records replicated bytes, even if they exceed the rate.
     pub fn record(&mut self, bytes: usize, now: Instant) {
         self.rate.record(i64::try_from(bytes).unwrap_or(i64::MAX), now);
+    }
+
+    /// Returns true if [`ReplicationQuota::start_sample`] is due.
+    #[inline]
+    pub fn needs_sample(&self, now: Instant) -> bool {
+        now >= self.sample_end
+    }
+
+    /// Starts a sample while the quota is not used.
+    ///
+    /// Kafka's leader records every response to a follower, even if nothing is throttled. So a new throttle finds a
+    /// full window of nearly empty samples, and at first lets the bytes of that whole window pass.
+    pub fn start_sample(&mut self, now: Instant) {
+        self.rate.record(0, now);
+        self.sample_end = now + self.sample_length;
     }
 
     /// Returns true if the measured rate exceeds the bound.
@@ -84,6 +108,23 @@ impl ReplicationQuotas {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_throttle_measures_over_the_earlier_responses_too() {
+        let at = |ms| Instant::default().plus_millis(ms);
+        let mut quota = ReplicationQuota::new(SampleWindow { num: 11, seconds: 1 });
+        for now in (0..=20_000).step_by(500).map(at) {
+            if quota.needs_sample(now) {
+                quota.start_sample(now);
+            }
+        }
+
+        quota.set_rate(Some(1_000));
+        quota.record(10_000, at(20_000));
+        assert!(!quota.exceeded(at(20_000)));
+        quota.record(2_000, at(20_000));
+        assert!(quota.exceeded(at(20_000)));
+    }
 
     #[test]
     fn quota_is_exceeded_only_above_its_rate_and_recovers() {

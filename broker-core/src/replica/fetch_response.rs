@@ -56,6 +56,10 @@ impl ReplicaManager {
         let throttled_bytes = self.send_response(ctx, image, context_ix, op, session_id, &mut reads);
         if let Some(bytes) = throttled_bytes {
             self.quotas.leader.record(bytes, ctx.now.mono);
+        } else if self.quotas.leader.needs_sample(ctx.now.mono)
+            && self.fetch_contexts.get(context_ix).follower.is_some()
+        {
+            self.quotas.leader.start_sample(ctx.now.mono);
         }
         if self.fetch_contexts.get(context_ix).session_id == INVALID_SESSION_ID {
             self.drop_context(context_ix);
