@@ -6,8 +6,8 @@
 //! connection stays muted for the throttle time after the response.
 //!
 //! Requests that a client sent before disconnecting are still handled, because Kafka reads a socket to its
-//! end and a producer with acks=0 closes without waiting. The first response to a disconnected peer appears
-//! to succeed and the second fails, at which point Kafka drops the remaining requests.
+//! end and a producer with acks=0 closes without waiting. After an orderly close, the first response appears
+//! to succeed and the second fails. After a reset, the first fails. Kafka then drops the remaining requests.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -15,7 +15,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use wire::Rope;
-use wire::sans_io::{ConnId, Instant};
+use wire::sans_io::{ConnError, ConnId, Instant};
 
 use super::authenticator::Authenticator;
 use crate::io::{Listener, Output, Outputs};
@@ -50,8 +50,8 @@ pub(super) struct Inbound {
     paused: bool,
     /// True if the peer has disconnected. No more responses are sent.
     disconnected: bool,
-    /// True if a response has been dropped since the peer disconnected.
-    response_dropped: bool,
+    /// True if the next write to the socket would fail, because the peer has answered with a reset.
+    is_reset: bool,
     queue: VecDeque<Rope>,
     queued_bytes: usize,
     last_active: Instant,
@@ -81,7 +81,7 @@ impl Inbound {
             backpressured: false,
             paused: false,
             disconnected: false,
-            response_dropped: false,
+            is_reset: false,
             queue: VecDeque::new(),
             queued_bytes: 0,
             last_active: now,
@@ -118,15 +118,15 @@ impl Inbound {
     }
 
     /// Marks the peer as disconnected. Returns true if requests are still queued.
-    pub(super) fn on_disconnect(&mut self) -> bool {
+    pub(super) fn on_disconnect(&mut self, reason: ConnError) -> bool {
+        self.is_reset |= reason != ConnError::Closed;
         (self.disconnected, self.backpressured, self.paused) = (true, false, false);
         !self.queue.is_empty()
     }
 
-    /// Drops a response to a disconnected peer. The second drop counts as a failed write and discards the
-    /// queued requests.
+    /// Drops a response to a disconnected peer. A failed write discards the queued requests.
     pub(super) fn drop_response(&mut self) {
-        if core::mem::replace(&mut self.response_dropped, true) {
+        if core::mem::replace(&mut self.is_reset, true) {
             self.queue.clear();
         }
     }

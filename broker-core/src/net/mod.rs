@@ -31,7 +31,7 @@ use core::hash::{BuildHasherDefault, Hasher};
 use hashbrown::HashMap;
 use wire::frame::{encode_any_response, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
-use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::{DueSet, SortedMap};
 use wire::{ApiKey, EncodeError, Message, Rope};
 
@@ -440,9 +440,9 @@ impl Net {
         }
     }
 
-    pub fn on_closed(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
+    pub fn on_closed(&mut self, now: Now, out: &mut Outputs, conn: ConnId, reason: ConnError) {
         if let Some(inbound) = self.conns.inbound(conn)
-            && inbound.on_disconnect()
+            && inbound.on_disconnect(reason)
         {
             if inbound.has_ready_request() {
                 self.ready.push_back(conn);

@@ -408,8 +408,8 @@ impl Core {
                 self.on_accepted(ctx, conn, listener, peer, principal)
             }
             Input::Connected { conn } => ctx.net.on_connected(ctx.now, ctx.out, conn),
-            Input::ConnectFailed { conn, .. } | Input::Closed { conn, .. } => {
-                ctx.net.on_closed(ctx.now, ctx.out, conn);
+            Input::ConnectFailed { conn, reason } | Input::Closed { conn, reason } => {
+                ctx.net.on_closed(ctx.now, ctx.out, conn, reason);
             }
             Input::Oversized { conn, announced } => self.on_oversized(ctx, conn, announced),
             Input::Shutdown => self.start_shutdown(ctx),

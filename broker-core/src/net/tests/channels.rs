@@ -74,7 +74,7 @@ impl Bench {
     }
 
     fn refuse(&mut self) {
-        self.net.on_closed(at(self.ms), &mut self.out, self.last_conn);
+        self.net.on_closed(at(self.ms), &mut self.out, self.last_conn, ConnError::Reset);
         self.record();
     }
 

@@ -187,7 +187,7 @@ fn throttled_connection_can_disconnect() {
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 10_000), None);
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 1_000), Some(1_000));
     net.complete_without_response(&mut out, token(1));
-    net.on_closed(at(10), &mut out, ConnId(1));
+    net.on_closed(at(10), &mut out, ConnId(1), ConnError::Closed);
     net.on_timer(at(1_000), &mut out);
     assert_eq!(next(&mut net, &mut out), None);
 }
@@ -199,7 +199,7 @@ fn requests_sent_before_disconnect_are_handled_without_responses() {
     for text in ["a", "b", "c", "d"] {
         net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
     }
-    net.on_closed(at(1), &mut out, ConnId(1));
+    net.on_closed(at(1), &mut out, ConnId(1), ConnError::Closed);
     assert_eq!(next(&mut net, &mut out), None, "the first request is still being handled");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
@@ -210,6 +210,18 @@ fn requests_sent_before_disconnect_are_handled_without_responses() {
     assert!(!net.is_open(&token(1)), "the second lost response reveals that the connection is closed");
     assert_eq!(next(&mut net, &mut out), None);
     assert_eq!(take_outputs(&mut out), [""; 0]);
+}
+
+#[test]
+fn after_a_reset_the_first_response_drops_the_queued_requests() {
+    let (mut net, mut out) = net();
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    for text in ["a", "b"] {
+        net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
+    }
+    net.on_closed(at(1), &mut out, ConnId(1), ConnError::Reset);
+    net.respond(&mut out, token(1), &ApiVersionsResponse::default());
+    assert_eq!(next(&mut net, &mut out), None);
 }
 
 #[test]
@@ -253,7 +265,7 @@ fn response_on_closed_connection_is_dropped() {
     let (mut net, mut out) = net();
     net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
     receive(&mut net, &mut out, "a");
-    net.on_closed(at(1), &mut out, ConnId(1));
+    net.on_closed(at(1), &mut out, ConnId(1), ConnError::Closed);
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(take_outputs(&mut out), Vec::<String>::new());
     assert!(!net.is_open(&token(1)));

@@ -23,7 +23,7 @@ use wire::messages::{
 use wire::records::{
     ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
 };
-use wire::sans_io::{ConnId, Endpoint, Instant, Now};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, ErrorCode, Message, Reader, Request, Rope, Uuid};
 

@@ -71,7 +71,7 @@ impl Cluster {
             Delivery::Metadata => return self.catch_up(id),
             Delivery::Accepted => broker.net.on_accepted(now, conn, Listener::Broker, "10.0.0.9".into()),
             Delivery::Connected => broker.net.on_connected(now, &mut broker.out, conn),
-            Delivery::Closed => broker.net.on_closed(now, &mut broker.out, conn),
+            Delivery::Closed => broker.net.on_closed(now, &mut broker.out, conn, ConnError::Reset),
             Delivery::Frame(frame) => {
                 self.frames += 1;
                 let mut frame = frame;
