@@ -112,6 +112,7 @@ check crash 15 "checked python" "
 # Against Apache Kafka on real sockets.
 job nightly interop
 check disk-faults 10 "checked python java" "tests/interop/disk-faults --highwater $checked"
+check damaged-logs 5 "checked python java" "tests/interop/damaged-logs --highwater $checked"
 check audit 5 "checked python java" "tests/interop/audit --highwater $checked"
 check mirror 10 "checked python java" "
   tests/interop/mirror --highwater $checked
