@@ -474,7 +474,9 @@ impl Log {
         let base = if contiguous { self.next_offset } else { first_offset };
         self.roll(now, disk, codecs, base).map_err(|error| match error {
             LogError::Disk { error, .. } => AppendError::Disk(error),
-            LogError::Malformed { .. } => AppendError::Disk(crate::disk::DiskError::Io),
+            LogError::Malformed { .. } | LogError::CorruptEnd { .. } => {
+                AppendError::Disk(crate::disk::DiskError::Io)
+            }
         })?;
         Ok(true)
     }

@@ -40,6 +40,9 @@ pub enum CheckpointError {
     /// An entry is malformed, or the number of entries differs from the count on the second line.
     #[error("malformed line in checkpoint")]
     Malformed,
+    /// An entry of an offset checkpoint has three fields, but its partition or offset is not a number.
+    #[error("malformed number in checkpoint")]
+    Number,
 }
 
 impl From<CheckpointError> for String {
@@ -48,19 +51,18 @@ impl From<CheckpointError> for String {
     }
 }
 
-/// Returns the lines after the version and the count. An empty file has none.
+/// Returns the lines after the version and the count, by the rules of Kafka's `CheckpointReadBuffer`. A file that ends
+/// before the count has none.
 fn entries(bytes: &[u8]) -> Result<Vec<&str>, CheckpointError> {
     let text = core::str::from_utf8(bytes).map_err(|_| CheckpointError::Encoding)?;
     let mut lines = text.lines();
-    match lines.next() {
-        None => return Ok(Vec::new()),
-        Some(version) if version.trim() == "0" => {}
-        Some(_) => return Err(CheckpointError::Version),
+    if lines.next().is_some_and(|version| version != "0") {
+        return Err(CheckpointError::Version);
     }
-    let count: usize =
-        lines.next().and_then(|line| line.trim().parse().ok()).ok_or(CheckpointError::Malformed)?;
-    let entries: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    if entries.len() == count { Ok(entries) } else { Err(CheckpointError::Malformed) }
+    let Some(count) = lines.next() else { return Ok(Vec::new()) };
+
+    let entries: Vec<&str> = lines.collect();
+    if count.parse() == Ok(entries.len()) { Ok(entries) } else { Err(CheckpointError::Malformed) }
 }
 
 fn text(count: usize, mut write_entries: impl FnMut(&mut String)) -> String {
@@ -95,12 +97,14 @@ pub type Offsets = SortedMap<(String, i32), i64>;
 /// Parses an offset checkpoint file.
 pub fn parse_offsets(bytes: &[u8]) -> Result<Offsets, CheckpointError> {
     let parse = |line: &str| {
-        let mut fields = line.split_whitespace();
-        let (topic, partition, offset) =
-            (fields.next()?, fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
-        fields.next().is_none().then(|| ((String::from(topic), partition), offset))
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [topic, partition, offset] = fields[..] else { return Err(CheckpointError::Malformed) };
+        match (partition.parse(), offset.parse()) {
+            (Ok(partition), Ok(offset)) => Ok(((String::from(topic), partition), offset)),
+            _ => Err(CheckpointError::Number),
+        }
     };
-    entries(bytes)?.into_iter().map(|line| parse(line).ok_or(CheckpointError::Malformed)).collect()
+    entries(bytes)?.into_iter().map(parse).collect()
 }
 
 /// Formats an offset checkpoint file.
@@ -181,9 +185,10 @@ mod tests {
         assert_eq!(entries[1], EpochEntry { epoch: 5, start_offset: 224 });
         assert_eq!(epochs_text(&entries).as_bytes(), golden);
         assert_eq!(parse_epochs(b"").unwrap(), vec![]);
+        assert_eq!(parse_epochs(b"0\n").unwrap(), vec![]);
         for (bad, case) in [
             (&b"1\n0\n"[..], CheckpointError::Version),
-            (b"0\n", CheckpointError::Malformed),
+            (b"0\n1\n\n1 2\n", CheckpointError::Malformed),
             (b"0\n2\n1 2\n", CheckpointError::Malformed),
             (b"0\n1\n1\n", CheckpointError::Malformed),
             (b"0\n1\n-1 5\n", CheckpointError::Malformed),
@@ -202,6 +207,7 @@ mod tests {
             offsets_text(offsets.iter().map(|((topic, partition), &at)| (topic.as_str(), *partition, at)));
         assert_eq!(text.as_bytes(), golden);
         assert_eq!(parse_offsets(b"0\n1\na 0 1 2\n"), Err(CheckpointError::Malformed));
+        assert_eq!(parse_offsets(b"0\n1\na 0 q\n"), Err(CheckpointError::Number));
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! A log directory: its partition directories and its checkpoint files.
 //!
 //! Startup begins with [`LogDir::open`], as in Kafka's `LogManager`. It reads the checkpoints and removes the
-//! clean-shutdown marker, so that a crash during loading is not mistaken for a clean shutdown. A missing or
-//! corrupt checkpoint is treated as empty, which only causes more recovery than necessary. (Kafka takes the
-//! directory offline for a corrupt one.)
+//! clean-shutdown marker, so that a crash during loading is not mistaken for a clean shutdown. A missing
+//! checkpoint is treated as empty, which only causes more recovery than necessary. A damaged one takes a broker's
+//! directory offline: see [`LogDir::check_checkpoints`].
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -232,11 +232,21 @@ impl LogDir {
         Compaction { possible: false, up_to }
     }
 
-    /// Returns a warning for each checkpoint that could not be parsed.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.damaged.iter().map(|(name, parse_error)| {
-            alloc::format!("{}/{name} is damaged and is ignored: {parse_error}", self.path)
-        })
+    /// Fails if a checkpoint is damaged, as Kafka's `CheckpointFileWithFailureHandler` does. Otherwise returns a warning
+    /// for each checkpoint that is ignored.
+    ///
+    /// Kafka's handler does not catch a `NumberFormatException`, so the broker goes on without such a checkpoint. But
+    /// without the high watermarks it cannot start the directory's replicas (`Partition.createLog`).
+    pub fn check_checkpoints(&self) -> Result<Vec<String>, LogError> {
+        let check = |&(name, error): &(&str, checkpoint::CheckpointError)| {
+            let path = alloc::format!("{}/{name}", self.path);
+            if error == checkpoint::CheckpointError::Number && name != checkpoint::HIGH_WATERMARKS {
+                Ok(alloc::format!("{path} is damaged and is ignored: {error}"))
+            } else {
+                Err(LogError::Malformed { path, reason: error.into() })
+            }
+        };
+        self.damaged.iter().map(check).collect()
     }
 
     /// The cluster's id in `meta.properties`.

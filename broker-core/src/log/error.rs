@@ -16,6 +16,11 @@ pub enum LogError {
     /// A file exists but has invalid content.
     #[error("{path}: {reason}")]
     Malformed { path: String, reason: String },
+    /// The end of a log cannot be found after a clean shutdown. The broker does not start, even with other directories.
+    #[error(
+        "{path}: the batch at position {position} has the impossible size {size}. Start the broker again to recover the log."
+    )]
+    CorruptEnd { path: String, position: u32, size: i32 },
 }
 
 /// A rejected record and the reason: `RecordErrors` of a produce response.

@@ -5,10 +5,10 @@
 //! invalid batch, and later segments are removed. Data below the recovery point was synced and is not read
 //! again.
 //!
-//! There are three differences from Kafka, all for safety. Leader epochs that contradict the recovered
-//! batches are corrected. A batch whose offset goes backwards truncates the log at that batch instead of
-//! emptying the segment. And the last segment is recovered even after a clean shutdown if it ends in a
-//! partial batch or its indexes point past its end.
+//! It differs from Kafka where Kafka can lose committed messages, as docs/kafka-bugs.md shows. Leader epochs
+//! that contradict the recovered batches are corrected. The log is truncated at a batch whose offset goes
+//! backwards. And the last segment is recovered even after a clean shutdown if it ends in a partial batch or
+//! its indexes point past its end.
 //!
 //! Kafka also accepts any gap between two segments. Here the log is truncated at a gap that compaction cannot
 //! explain, since a follower would never fetch the missing records again. [`Compaction`] determines which
@@ -33,6 +33,10 @@ use crate::mutant::Mutant;
 
 /// Size of a pre-0.11 record without its key and value (`LegacyRecord.RECORD_OVERHEAD_V0`).
 const LEGACY_RECORD_OVERHEAD: i32 = 14;
+/// Position of the size field in a batch of any format.
+const SIZE_OFFSET: u32 = 8;
+/// Kafka takes a rest of up to this many bytes for the end of a segment (`Records.HEADER_SIZE_UP_TO_MAGIC`).
+const HEADER_SIZE_UP_TO_MAGIC: u32 = 17;
 
 /// Parses the base offset from a file name, for example 42 from `00000000000000000042.log.swap`.
 fn parse_base_offset(name: &str) -> Option<i64> {
@@ -418,9 +422,11 @@ impl Loader<'_> {
         let failed = |error| disk_error_at(&log_path())(error);
         let header = match segment.header_at(self.disk, position).map_err(failed)? {
             Ok(header) => header,
-            // This is a pre-0.11 log rather than a torn batch, so it must not be truncated.
+            // This is a pre-0.11 log rather than a torn batch, so it must not be truncated. The zeros that a
+            // power loss leaves in unwritten sectors differ from a format 0 record only in the size field.
             Err(error @ BatchError::OldMagic(_))
-                if position == 0 && self.is_legacy_format(segment).map_err(failed)? =>
+                if position == 0
+                    && self.size_field(segment, 0).map_err(failed)? >= LEGACY_RECORD_OVERHEAD =>
             {
                 return Err(LogError::Malformed { path: log_path(), reason: alloc::format!("{error}") });
             }
@@ -441,16 +447,27 @@ impl Loader<'_> {
         Ok(header.check_crc(&batch, self.codecs).is_ok().then_some(header))
     }
 
-    /// Returns true if a segment starts with a pre-0.11 record. The zeros that a power loss leaves in
-    /// unwritten sectors differ from a format 0 record only in the size field, which Kafka checks too
-    /// (`FileLogInputStream`).
-    fn is_legacy_format(&mut self, segment: &Segment) -> Result<bool, DiskError> {
-        let mut size = Rope::new();
-        self.disk.read(segment.log, 8, 4, &mut size)?;
+    /// Reads the size field of the batch at `position`.
+    fn size_field(&mut self, segment: &Segment, position: u32) -> Result<i32, DiskError> {
         let mut bytes = [0; 4];
-        let available = size.len().min(4);
-        size.copy_to(0, &mut bytes[..available]);
-        Ok(i32::from_be_bytes(bytes) >= LEGACY_RECORD_OVERHEAD)
+        self.disk.read_at(segment.log, u64::from(position + SIZE_OFFSET), &mut bytes)?;
+        Ok(i32::from_be_bytes(bytes))
+    }
+
+    /// Fails if the invalid batch at `position` is smaller than any record. Kafka's `FileLogInputStream` then throws
+    /// an exception that only recovery catches.
+    fn check_size(&mut self, segment: &Segment, position: u32) -> Result<(), LogError> {
+        if segment.size.saturating_sub(position) <= HEADER_SIZE_UP_TO_MAGIC {
+            return Ok(());
+        }
+
+        let path = path(self.dir, segment.base, "log");
+        let size = self.size_field(segment, position).map_err(disk_error_at(&path))?;
+        if size < LEGACY_RECORD_OVERHEAD {
+            Err(LogError::CorruptEnd { path, position, size })
+        } else {
+            Ok(())
+        }
     }
 
     /// Finds the log end. Creates a segment if there is none, and removes all segments if the log start
@@ -498,7 +515,7 @@ impl Loader<'_> {
             Err(ReadError::Disk(error)) => {
                 return Err(disk_error_at(&path(self.dir, last.base, "log"))(error));
             }
-            Err(_) => return Ok(None),
+            Err(_) => return self.check_size(last, position).map(|()| None),
         }
         let indexed = entry.offset.max(last.times.last().offset);
         let fits = (last.base..end.next_offset).contains(&indexed) || last.size == 0 && indexed == last.base;

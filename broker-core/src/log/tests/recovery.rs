@@ -171,7 +171,7 @@ fn corrupt_files_after_clean_shutdown_do_not_panic() {
     let times = segment::path(DIR, 0, "timeindex");
     for (case, path, bytes, whole) in [
         ("a torn batch", log_path(0), content[..ends[2] + 70].to_vec(), 2),
-        ("zeros behind", log_path(0), [&content[..], &[0; 99]].concat(), 3),
+        ("a few zeros behind", log_path(0), [&content[..], &[0; 17]].concat(), 3),
         ("index beyond the end", index.clone(), vec![0, 0, 0, 1, 0x7f, 0, 0, 0], 3),
         ("index offset beyond the end", index.clone(), vec![0, 1, 0, 1, 0, 0, 0, 0], 3),
         ("index between batches", index.clone(), vec![0, 0, 0, 2, 0, 0, 0, 9], 3),
@@ -191,6 +191,21 @@ fn corrupt_files_after_clean_shutdown_do_not_panic() {
         }
         assert_eq!(again.read_all().len(), whole + 200, "{case}");
     }
+}
+
+#[test]
+fn an_impossible_size_after_a_clean_shutdown_is_an_error() {
+    let (mut fixture, ends) = three_batches();
+    fixture.disk.crash();
+    // The sign bit of the last batch's size.
+    fixture.disk.corrupt(&log_path(0), ends[2] as u64 + 8, 0x80);
+
+    let opened = Log::open(DIR, LogConfig::default(), LoadState::NEW, at_s(0), &mut fixture.disk, &StdCodecs);
+    let error = opened.unwrap_err();
+    assert!(
+        matches!(error, LogError::CorruptEnd { position, .. } if position as usize == ends[2]),
+        "{error}"
+    );
 }
 
 #[test]

@@ -8,7 +8,7 @@ use super::lab::TestCluster;
 use super::lifecycle::{alter_config, client, create_topic, produce, started, topic_id};
 use crate::disk::{Disk as _, DiskError};
 use crate::event::Event;
-use crate::log::Log;
+use crate::log::{Log, checkpoint};
 use crate::testing::{Fault, Op};
 
 const BROKER: &str = "broker-1";
@@ -128,7 +128,7 @@ fn a_log_that_is_loaded_in_a_later_step_has_its_settings_too() {
 #[test]
 fn a_gap_is_kept_without_a_recovery_point_or_without_the_metadata_log() {
     let damages: [fn(&mut TestCluster); 2] = [
-        |lab| lab.disk(BROKER).put("b/recovery-point-offset-checkpoint", "0\n2\nt 0"),
+        |lab| lab.disk(BROKER).put("b/recovery-point-offset-checkpoint", "0\n1\nt 0 q\n"),
         |lab| lab.disk(BROKER).remove("m/__cluster_metadata-0").unwrap(),
     ];
     for damage in damages {
@@ -186,6 +186,52 @@ fn a_log_that_cannot_be_read_takes_its_directory_offline() {
     }
 }
 
+#[test]
+fn a_damaged_checkpoint_takes_its_directory_offline() {
+    for (name, content, is_offline) in [
+        (checkpoint::RECOVERY_POINTS, "0\n2\nt 0 3\n", true),
+        (checkpoint::LOG_STARTS, "1\n0\n", true),
+        (checkpoint::CLEANER_OFFSETS, "0\n1\nt 0\n", true),
+        (checkpoint::HIGH_WATERMARKS, "0\n1\nt 0 q\n", true),
+        (checkpoint::LOG_STARTS, "0\n1\nt 0 q\n", false),
+        (checkpoint::HIGH_WATERMARKS, "", false),
+    ] {
+        let mut lab = with_topic();
+        lab.kill(BROKER);
+        let path = format!("b/{name}");
+        lab.disk(BROKER).put(&path, content);
+        start(&mut lab);
+
+        let offline = |e: &Event| matches!(e, Event::LogDirOffline { dir, reason } if dir == "b" && reason.contains(&path));
+        let has_replica = lab.node(BROKER).replicas().unwrap().partition("t", 0).is_some();
+        assert_eq!(
+            (lab.first(0, offline).is_some(), has_replica),
+            (is_offline, !is_offline),
+            "{name}: {content}"
+        );
+        assert!(lab.halts.is_empty(), "the directory `a` is left");
+    }
+}
+
+#[test]
+fn zeros_after_a_clean_shutdown_halt_the_broker_once() {
+    let mut lab = with_topic();
+    send(&mut lab, 3);
+    lab.stop(BROKER);
+    lab.run_until(10_000, "it stops", |lab| !lab.stopped.is_empty());
+    let path = "b/t-0/00000000000000000000.log";
+    let content = lab.disk(BROKER).read_file(path).unwrap();
+    lab.disk(BROKER).put(path, [&content[..], &[0; 512]].concat());
+
+    start(&mut lab);
+    let (_, reason) = lab.halts.pop().unwrap();
+    assert!(reason.starts_with(&format!("Error starting LogManager: {path}")), "{reason}");
+
+    // The failed start has removed the clean shutdown marker.
+    start(&mut lab);
+    assert_eq!(log(&lab).log_end_offset(), 3);
+}
+
 /// `b/t-0` has 9 records, and `older` is a copy of it with 3. The broker is down.
 fn with_older_copy(older: &str) -> TestCluster {
     let mut lab = with_topic();
@@ -197,18 +243,8 @@ fn with_older_copy(older: &str) -> TestCluster {
 }
 
 #[test]
-fn duplicate_log_in_the_assigned_directory_is_used() {
+fn a_broker_with_two_logs_of_a_partition_does_not_start() {
     let mut lab = with_older_copy("a/t-0");
-    start(&mut lab);
-    assert_eq!((log(&lab).log_end_offset(), names(&mut lab, "a", "-stray").len()), (9, 1));
-}
-
-#[test]
-fn duplicate_logs_in_unassigned_directories_are_rejected() {
-    let mut lab = with_older_copy("a/t-0");
-    let meta =
-        "version=1\nnode.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\n";
-    lab.disk(BROKER).put("b/meta.properties", meta);
     start(&mut lab);
     let reason = &lab.halts[0].1;
     assert!(reason.contains("both b/t-0 (log end offset 9) and a/t-0 (log end offset 3)"), "{reason}");

@@ -90,7 +90,7 @@ impl ReplicaManager {
             loader.out.event(|| Event::LogDirOffline { dir, reason });
             return Ok(());
         };
-        for text in log_dir.warnings() {
+        for text in log_dir.check_checkpoints()? {
             loader.out.event(|| Event::Warning { text });
         }
         let mut names = log_dir.names(loader.disk)?;

@@ -481,10 +481,15 @@ impl ReplicaManager {
         self.storage.dirs.iter().all(|d| d.log_dir.is_none())
     }
 
-    /// Returns a fatal error if loading failed in the last online directory or in the one with the metadata
-    /// log.
+    /// Returns a fatal error if a log has a corrupt end, or if loading failed in the last online directory or in the one
+    /// with the metadata log.
     pub(crate) fn fatal_load_error(&self, metadata_dir: &str) -> Option<String> {
         let mut failed = self.storage.dirs.iter().filter_map(|d| Some((&d.path, d.load_error.as_ref()?)));
+        if let Some((_, error)) =
+            failed.clone().find(|(_, error)| matches!(error, LogError::CorruptEnd { .. }))
+        {
+            return Some(alloc::format!("Error starting LogManager: {error}"));
+        }
         if self.is_offline() {
             let (_, error) = failed.next_back()?;
             return Some(alloc::format!("Shutdown broker because all log dirs have failed: {error}"));
