@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use account::Verdict;
+use broker_core::replica::ReplicaRole;
 use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::build;
@@ -52,6 +53,49 @@ fn a_disk_that_is_too_small_to_start_is_named() {
         reason.contains("broker-1 is halted, with ") && reason.contains(" of 100 bytes free"),
         "{reason}"
     );
+}
+
+/// Returns a scenario in which broker 2 has to take over 100 partitions, after the step `before`.
+fn takeover(fsync: &str, before: Value, after: &[Value]) -> Value {
+    let steps = [&[before, json!({ "stop": "broker-1", "wait": false })][..], after].concat();
+    json!({
+        "cluster": { "brokers": 2, "controllers": 1, "host": { "fsync": fsync } },
+        "topics": [{ "name": "orders", "assignment": vec![[1, 2]; 100] }],
+        "steps": steps,
+    })
+}
+
+/// Returns the number of partitions in which broker 2 acts as the leader.
+fn taken_over(document: Value) -> usize {
+    let world = world_after(document);
+    let replicas = world.node(world.proc("broker-2").unwrap()).unwrap().replicas().unwrap();
+    replicas.partitions().filter(|replica| replica.role == ReplicaRole::Leader).count()
+}
+
+#[test]
+fn a_new_leader_waits_for_two_syncs_for_each_partition() {
+    let after =
+        |wait: &str| taken_over(takeover("25ms", json!({ "wait": "1s" }), &[json!({ "wait": wait })]));
+
+    let half = after("2600ms");
+    assert!((46..=54).contains(&half), "{half}");
+    assert_eq!(after("5500ms"), 100);
+}
+
+#[test]
+fn a_takeover_on_a_hung_disk_goes_on_once_the_disk_is_healthy() {
+    let hang = json!({ "disk": { "node": "broker-2", "fault": "slow", "stall": "1h" } });
+    let heal = json!({ "disk": { "node": "broker-2", "fault": "none" } });
+    let steps = [json!({ "wait": "5s" }), heal, json!({ "wait": "1s" })];
+
+    assert_eq!(taken_over(takeover("1ms", hang.clone(), &steps[..1])), 1);
+    assert_eq!(taken_over(takeover("1ms", hang, &steps)), 100);
+}
+
+#[test]
+fn the_first_step_waits_for_the_logs_on_a_slow_disk() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/interop/apache/slow-logs.json");
+    assert_passes(&scenario::load(&path).unwrap().variant(None).unwrap());
 }
 
 #[test]

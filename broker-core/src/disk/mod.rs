@@ -153,6 +153,12 @@ pub trait Disk {
     /// Declares that the current request depends on the earlier writes in a directory.
     fn await_writes(&mut self, _dir: &str) {}
 
+    /// Returns the mean time for which a [`Disk::replace`] in `dir` would block a thread of Kafka. A real disk returns
+    /// zero, so a real node does not wait.
+    fn replace_time(&mut self, _dir: &str) -> Nanos {
+        Nanos::ZERO
+    }
+
     /// Returns how much longer the recovery of `bytes` bytes takes than the operations have taken.
     fn recovery_time(&mut self, _bytes: u64) -> Nanos {
         Nanos::ZERO

@@ -5,10 +5,10 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::ErrorCode;
-use wire::sans_io::Instant;
 use wire::sorted::Cursor;
 
 use super::ReplicaManager;
+use super::backlog::Step;
 use super::isr::BrokerStatus;
 use super::partition::{Partition, PartitionIx};
 use super::session::TopicRef;
@@ -18,10 +18,6 @@ use crate::event::Event;
 use crate::metadata::{
     ImageDelta, MetadataImage, NO_LEADER, PartitionRegistration, ResourceType, TopicIdPartition, TopicImage,
 };
-
-/// Maximum number of logs created per call. Each takes several file operations, and a broker with a late
-/// heartbeat is fenced.
-const MAX_NEW_LOGS_PER_CALL: usize = 100;
 
 /// A partition with a replica on this broker.
 struct LocalPartition<'i> {
@@ -52,41 +48,70 @@ impl ReplicaManager {
     }
 
     fn apply_partition_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
-        let (removed, mut leading, mut following) = self.local_changes(image, delta);
+        let (removed, leading, following) = self.local_changes(image, delta);
         for ix in removed {
             self.delete_replica(ctx, image, ix);
         }
-        self.defer_excess_changes(ctx.now.mono, [&mut leading, &mut following]);
-        for local in &leading {
-            self.become_leader(ctx, image, local);
+
+        let mut step = Step::default();
+        for local in leading.iter().chain(&following) {
+            // A log that was found at startup must be claimed now, or it would be set aside as a stray.
+            let must_wait = (self.backlog.is_paused() || step.is_full())
+                && !self.storage.has_unclaimed(&local.topic.name, local.index);
+            if must_wait {
+                let id = TopicIdPartition { topic_id: local.topic.id, partition: local.index };
+                self.backlog.push(id, local.registration.leader == self.node_id);
+            } else {
+                self.apply_change(ctx, image, local, &mut step);
+            }
         }
-        for local in &following {
-            self.become_follower(ctx, image, local);
-        }
+        self.backlog.end_step(ctx.now.mono, step);
     }
 
-    /// Defers changes beyond the limit on new logs to later calls.
-    fn defer_excess_changes(&mut self, now: Instant, changes: [&mut Vec<LocalPartition<'_>>; 2]) {
-        let mut budget = MAX_NEW_LOGS_PER_CALL;
-        for changes in changes {
-            changes.retain(|local| {
-                let known = self.table.find(TopicRef::Id(local.topic.id), local.index).is_some()
-                    || self.storage.has_unclaimed(&local.topic.name, local.index);
-                if known || budget > 0 {
-                    budget -= usize::from(!known);
-                    return true;
-                }
-                self.deferred.insert(TopicIdPartition { topic_id: local.topic.id, partition: local.index });
-                false
-            });
+    /// Once the pause has ended, applies the next changes as the metadata has them now.
+    pub(super) fn apply_backlog(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+        if self.backlog.continue_pause(ctx.now.mono, ctx.disk) {
+            return;
         }
-        self.deferred_at = (!self.deferred.is_empty()).then_some(now);
+
+        let mut step = Step::default();
+        while !step.is_full()
+            && let Some(id) = self.backlog.pop()
+        {
+            // The replica may have been deleted meanwhile.
+            if let Some(topic) = image.topics.topic(id.topic_id)
+                && let Some(registration) = topic.partitions.get(&id.partition)
+                && registration.replicas.contains(&self.node_id)
+            {
+                let local = LocalPartition { topic, index: id.partition, registration };
+                self.apply_change(ctx, image, &local, &mut step);
+            }
+        }
+
+        self.backlog.end_step(ctx.now.mono, step);
+        self.notify_durable_state_leaders();
     }
 
-    /// Applies the next deferred changes, using the current metadata.
-    pub(super) fn apply_deferred_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
-        let partitions = (0..MAX_NEW_LOGS_PER_CALL).map_while(|_| self.deferred.pop_first()).collect();
-        self.apply_partition_changes(ctx, image, &ImageDelta { partitions, ..ImageDelta::default() });
+    /// Gives a replica the role that it has in the metadata, and creates it if necessary.
+    fn apply_change(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        local: &LocalPartition<'_>,
+        step: &mut Step,
+    ) {
+        let LocalPartition { topic, index, registration } = *local;
+        let has_log = self.table.find(TopicRef::Id(topic.id), index).is_some()
+            || self.storage.has_unclaimed(&topic.name, index);
+        step.new_logs += usize::from(!has_log);
+
+        let Some(ix) = self.get_or_create_replica(ctx, image, topic, index, registration) else { return };
+        self.check_assignment(ctx, ix, registration);
+        if registration.leader == self.node_id {
+            self.become_leader(ctx, image, ix, registration, step);
+        } else {
+            self.become_follower(ctx, image, ix, registration);
+        }
     }
 
     /// Records that controlled shutdown is in progress, so replicas outside of the ISR stop fetching.
@@ -168,12 +193,14 @@ impl ReplicaManager {
         (removed, leading, following)
     }
 
-    fn become_leader(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &LocalPartition<'_>) {
-        let Some(ix) = self.get_or_create_replica(ctx, image, local.topic, local.index, local.registration)
-        else {
-            return;
-        };
-        self.check_assignment(ctx, ix, local.registration);
+    fn become_leader(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        ix: PartitionIx,
+        registration: &PartitionRegistration,
+        step: &mut Step,
+    ) {
         self.stop_fetching(ix);
         if !self.may_lead {
             return;
@@ -184,14 +211,14 @@ impl ReplicaManager {
         // Follower fetches up to now belong to the previous epoch.
         self.notify_changed(ix, false);
         let partition = self.table.get_mut(ix);
-        let Some(transition) =
-            partition.make_leader(ctx.now.mono, self.node_id, local.registration, ctx.disk)
+        let Some(transition) = partition.make_leader(ctx.now.mono, self.node_id, registration, ctx.disk)
         else {
             return;
         };
         self.after_log_change(ix);
         if transition.new_epoch {
             let partition = self.table.get(ix);
+            step.wait_for_epoch(ctx.disk, partition.log().dir());
             let start_offset = partition
                 .leader_state
                 .as_ref()
@@ -207,20 +234,21 @@ impl ReplicaManager {
             self.notify_state_leader(ix);
         }
         // The high watermark may advance, for example if this broker is the only ISR member.
-        let before = transition.isr_before.unwrap_or_else(|| local.registration.isr.to_vec());
+        let before = transition.isr_before.unwrap_or_else(|| registration.isr.to_vec());
         self.on_isr_committed(ctx, image, ix, &before);
         self.check_low_watermark(ctx, ix);
         self.table.get(ix).check_invariants(self.node_id);
     }
 
-    fn become_follower(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &LocalPartition<'_>) {
-        let Some(ix) = self.get_or_create_replica(ctx, image, local.topic, local.index, local.registration)
-        else {
-            return;
-        };
-        self.check_assignment(ctx, ix, local.registration);
+    fn become_follower(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        ix: PartitionIx,
+        registration: &PartitionRegistration,
+    ) {
         let was_leader = self.table.get(ix).is_leader();
-        let Some(new_epoch) = self.table.get_mut(ix).make_follower(local.registration) else { return };
+        let Some(new_epoch) = self.table.get_mut(ix).make_follower(registration) else { return };
         if was_leader || new_epoch {
             self.fail_produces(ctx, image, ix, ErrorCode::NOT_LEADER_OR_FOLLOWER);
             self.fail_deletes(ctx, ix, ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -235,7 +263,6 @@ impl ReplicaManager {
                 log_end_offset: partition.log().log_end_offset(),
             });
         }
-        let registration = local.registration;
         if self.in_controlled_shutdown
             && (registration.leader == NO_LEADER || !registration.isr.contains(&self.node_id))
         {

@@ -34,6 +34,7 @@ mod alter;
 mod append;
 mod assignments;
 mod authorize;
+mod backlog;
 mod caught_up;
 mod changes;
 mod cleaning;
@@ -67,7 +68,7 @@ mod truncation;
 mod verify;
 mod watch;
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::sans_io::{Instant, Nanos, Now};
@@ -99,7 +100,7 @@ use crate::disk::Disk;
 use crate::event::Event;
 use crate::io::Outputs;
 use crate::log::{Log, LogDir};
-use crate::metadata::{MetadataImage, TopicIdPartition};
+use crate::metadata::MetadataImage;
 use crate::quota::replication::ReplicationQuotas;
 
 /// Role of a replica.
@@ -230,9 +231,7 @@ pub struct ReplicaManager {
     cleaner: LogCleaner,
     /// Replicas that went offline. Their waiting requests are failed at the end of the current input.
     offline: Vec<PartitionIx>,
-    /// Partitions whose metadata change was deferred. `deferred_at` is the time of the next batch.
-    deferred: BTreeSet<TopicIdPartition>,
-    deferred_at: Option<Instant>,
+    backlog: backlog::Backlog,
     /// Settings of the most recently used topic. Cleared on every metadata change.
     last_settings: Option<Arc<settings::TopicSettings>>,
     in_controlled_shutdown: bool,
@@ -294,8 +293,7 @@ impl ReplicaManager {
             next_periodic_at: schedule.next(),
             cleaner: LogCleaner::new(now.mono, config),
             offline: Vec::new(),
-            deferred: BTreeSet::new(),
-            deferred_at: None,
+            backlog: backlog::Backlog::default(),
             last_settings: None,
             in_controlled_shutdown: false,
             stopping: false,
@@ -333,8 +331,13 @@ impl ReplicaManager {
             .or_sooner(self.cleaner.next)
             .or_sooner(self.fetchers.deadline());
         let log = self.log_timers.first().map(|(at, _)| *at);
-        let rare =
-            [log, self.alter.retry_at, self.assignments.send_at, self.storage.deadline(), self.deferred_at];
+        let rare = [
+            log,
+            self.alter.retry_at,
+            self.assignments.send_at,
+            self.storage.deadline(),
+            self.backlog.resume_at,
+        ];
         if rare.iter().all(Option::is_none) { frequent } else { frequent.or_sooner(Instant::soonest(rare)) }
     }
 
@@ -371,8 +374,8 @@ impl ReplicaManager {
             self.alter.retry_at = None;
         }
         self.remove_deleted_logs(ctx);
-        if self.deferred_at.is_some_and(|at| at <= now) {
-            self.apply_deferred_changes(ctx, image);
+        if self.backlog.resume_at.is_some_and(|at| at <= now) {
+            self.apply_backlog(ctx, image);
         }
         self.run_periodic_tasks(ctx, image);
         self.poll_cleaner(ctx, image);

@@ -13,7 +13,7 @@ use wire::{ErrorCode, Rope};
 
 use super::ReplicaManager;
 use super::append::{AppendEffect, PartitionResult};
-use super::partition::PartitionIx;
+use super::partition::{Partition, PartitionIx};
 use super::session::{TopicKey, TopicRef};
 use crate::ctx::Ctx;
 use crate::log::{LeaderAppendParams, Origin, Verification};
@@ -79,21 +79,26 @@ impl ReplicaManager {
         self.state_events.push(event);
     }
 
-    /// Notifies the coordinator of a new leader epoch as soon as appends are possible.
+    /// Returns true once a leader may append, and the [backlog](super::backlog) has been applied.
+    fn may_coordinate(&self, partition: &Partition) -> bool {
+        partition.may_append() && !self.backlog.is_paused()
+    }
+
+    /// Notifies the coordinator of a new leader epoch as soon as it may start.
     pub(super) fn notify_state_leader(&mut self, ix: PartitionIx) {
         let part = self.table.get(ix);
         if !part.internal {
             return;
         }
         let epoch = part.leader_epoch;
-        if part.may_append() {
+        if self.may_coordinate(part) {
             self.push_state_event(ix, StateChange::BecameLeader { epoch });
         } else {
             self.state_waiting.push(ix);
         }
     }
 
-    /// Sends the leadership notifications that were waiting for a sync.
+    /// Sends the leadership notifications that were waiting for a sync or for the backlog.
     pub(super) fn notify_durable_state_leaders(&mut self) {
         for ix in core::mem::take(&mut self.state_waiting) {
             if self.table.try_get(ix).is_some_and(|part| part.is_leader() && part.log.is_some()) {
@@ -121,10 +126,10 @@ impl ReplicaManager {
 
     // --- appending and reading
 
-    /// Returns the leader epoch if this broker leads the partition and may append to it.
+    /// Returns the leader epoch if this broker leads the partition and its coordinator may start.
     pub fn state_leader_epoch(&self, target: StatePartition<'_>) -> Option<i32> {
         let partition = self.table.get(self.find_state_partition(target)?);
-        (partition.is_leader() && partition.log.is_some() && partition.may_append())
+        (partition.is_leader() && partition.log.is_some() && self.may_coordinate(partition))
             .then_some(partition.leader_epoch)
     }
 

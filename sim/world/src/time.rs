@@ -99,4 +99,9 @@ impl Between {
     pub const fn exactly(span: Nanos) -> Between {
         Between { low: span, high: span }
     }
+
+    /// Returns the middle of the range.
+    pub const fn mean(self) -> Nanos {
+        Nanos(self.low.0.midpoint(self.high.0))
+    }
 }

@@ -9,7 +9,7 @@ use super::rng::GeneratorRng;
 /// The limits of nodes and clients that depend on the number of partitions, each with its weight. A run costs about as
 /// much as it has replicas, so high limits are rare.
 const LIMITS: [(usize, i64); 7] = [
-    // Two steps of loading or closing logs (`replica/storage/`), four of creating them (`replica/changes.rs`).
+    // Two steps of loading or closing logs (`replica/storage/`), four of creating them (`replica/backlog.rs`).
     (40, 400),
     // Partitions in one request of kafka-transactions.
     (24, 500),

@@ -133,10 +133,7 @@ impl ScenarioRunner {
         if !env.advance(self, deadline, &inputs, |runner, _| runner.topics_have_full_isr())? {
             return timeout("the declared topics did not have their full ISR");
         }
-        if scenario.distribution().is_some() {
-            self.await_replica_logs(env)?;
-        }
-        Ok(())
+        self.await_replica_logs(env)
     }
 
     fn topics_have_full_isr(&self) -> bool {

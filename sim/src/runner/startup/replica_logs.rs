@@ -1,7 +1,7 @@
-//! Waits until Apache Kafka's brokers serve the declared topics.
+//! Waits until the brokers serve the declared topics.
 //!
-//! A new partition has its full ISR as soon as the controller has created it. But Kafka's broker then creates its logs
-//! one by one, and waits for the disk each time. Until it has done so, it refuses clients. Highwater's broker does not wait.
+//! A new partition has its full ISR as soon as the controller has created it. But a broker then takes over its partitions
+//! one by one, and waits for the disk each time. Until it has done so, it refuses clients.
 
 use wire::sans_io::Nanos;
 use world::{ProcId, World};
@@ -25,6 +25,11 @@ impl ScenarioRunner {
     /// Waits until each replica of the declared topics has its log. With many partitions on a slow disk that takes
     /// minutes, so it fails only if no log at all is created within the timeout.
     pub(super) fn await_replica_logs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        // Only simulated nodes can be inspected.
+        if env.probe().world().is_none() {
+            return Ok(());
+        }
+
         let mut pending = self.declared_replicas();
         loop {
             let count_before = pending.len();

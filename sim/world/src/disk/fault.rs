@@ -254,6 +254,15 @@ impl SimDisk {
         Ok(Nanos(extra_latency))
     }
 
+    /// Returns the mean of the time that slow faults add to an operation on `path`.
+    pub(super) fn mean_stall(&self, path: &str) -> Nanos {
+        let stalls = self.started_faults().filter_map(|fault| match fault.kind {
+            FaultKind::Slow(stall) if is_under(path, &fault.under) => Some(stall.mean().0),
+            _ => None,
+        });
+        Nanos(stalls.sum())
+    }
+
     /// Returns true if `path` is on an offline disk.
     pub(super) fn is_offline(&mut self, path: &str) -> bool {
         self.meets_fault(FaultKind::Offline, |_, under| is_under(path, under))

@@ -432,6 +432,13 @@ impl Disk for DiskPort<'_> {
         }
     }
 
+    fn replace_time(&mut self, dir: &str) -> Nanos {
+        // Kafka writes a temporary file, syncs it, renames it and syncs the directory (`CheckpointFile.write`).
+        let write = self.disk.mean_stall(dir).0;
+        let sync = self.disk.spec.fsync.mean().0 + write;
+        Nanos(sync.saturating_mul(2).saturating_add(write))
+    }
+
     fn recovery_time(&mut self, bytes: u64) -> Nanos {
         let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(self.disk.spec.recovery_rate.max(1));
         // A century is as good as never, and leaves room in the clock.
