@@ -49,6 +49,11 @@ fn sleeps_and_timers_take_virtual_time() {
 }
 
 #[test]
+fn a_wait_ends_slightly_late_as_on_linux() {
+    repeats(&case("timer_slack"), 1);
+}
+
+#[test]
 fn signals_interrupt_and_restart_calls() {
     repeats(&case("signals"), 1);
 }

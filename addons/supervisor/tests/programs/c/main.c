@@ -79,7 +79,8 @@ static void without_listener(char **command) {
 int main(int argc, char **argv) {
     if (argc == 3 && !strcmp(argv[1], "without_listener")) without_listener(argv + 2);
 #define CASE(name) if (argc >= 2 && !strcmp(argv[1], #name)) return name(), 0;
-    CASE(identity) CASE(threads) CASE(timers) CASE(signals) CASE(processes) CASE(print_and_pause) CASE(lateness)
+    CASE(identity) CASE(threads) CASE(timers) CASE(timer_slack) CASE(signals) CASE(processes) CASE(print_and_pause)
+    CASE(lateness)
     CASE(readiness) CASE(connections) CASE(server) CASE(interfaces)
     CASE(keyed_segment) CASE(change_user) CASE(writes)
     CASE(crash) CASE(unknown_call) CASE(bad_arguments) CASE(deadlock) CASE(many_threads) CASE(many_processes)

@@ -64,6 +64,45 @@ static void timers(void) {
     for (time_t end = time(NULL) + 2; time(NULL) < end;) {}
 }
 
+/* Returns the microseconds since the last call. */
+static long micros(void) {
+    static long last;
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    long before = last;
+    last = time.tv_sec * 1000000 + time.tv_nsec / 1000;
+    return last - before;
+}
+
+/* The call, whose timeout has `seconds`, must end `slack` microseconds late, and not a millisecond more. */
+#define LATE(call, seconds, slack) \
+    do { \
+        micros(); \
+        CHECK(call); \
+        long excess = micros() - (seconds) * 1000000L - (slack); \
+        CHECK(0 <= excess && excess < 1000); \
+    } while (0)
+
+static void timer_slack(void) {
+    struct epoll_event event;
+    int epoll = epoll_create1(0);
+    LATE(epoll_wait(epoll, &event, 1, 30000) == 0, 30, 30000);
+    LATE(poll(NULL, 0, 5000) == 0, 5, 5000);
+    LATE(select(0, NULL, NULL, NULL, &(struct timeval){600, 0}) == 0, 600, 100000);
+    LATE(sleep(30) == 0, 30, 50);
+    LATE(epoll_wait(epoll, &event, 1, 0) == 0, 0, 0);
+
+    /* A timerfd has no slack, and the time that `select` has left does not include any. */
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    fd_set readable;
+    FD_ZERO(&readable);
+    FD_SET(timer, &readable);
+    struct timeval left = {100, 0};
+    timerfd_settime(timer, 0, &(struct itimerspec){.it_value = {30, 500000}}, NULL);
+    LATE(select(timer + 1, &readable, NULL, NULL, &left) == 1, 30, 0);
+    CHECK(left.tv_sec == 69);
+}
+
 static void *write_later(void *fd) { sleep(2); CHECK(write(*(int *)fd, "x", 1) == 1); return NULL; }
 
 static void signals(void) {
