@@ -64,7 +64,7 @@ pub struct Topic {
     pub error: ErrorCode,
     /// Indexed by partition number; empty while the topic is unknown.
     pub partitions: Vec<Partition>,
-    /// True once a response has covered the topic.
+    /// True if a response since the last bootstrap has covered the topic.
     pub resolved: bool,
 }
 
@@ -297,7 +297,10 @@ impl Metadata {
         self.needs_update = true;
     }
 
-    /// Forgets leaders and brokers and starts again from the bootstrap servers (KIP-1102).
+    /// Forgets brokers and partitions, and starts again from the bootstrap servers (KIP-899, `Metadata.rebootstrap`).
+    ///
+    /// Until the next response, a producer's `send` blocks, and the leader of a classic group sees its topics vanish.
+    /// That response may have older leader epochs. The ids of topics stay, because responses in flight refer to them.
     pub fn rebootstrap(&mut self) {
         let brokers = self.bootstrap.iter().enumerate();
         // Brokers are sorted by id, so the last server comes first.
@@ -306,9 +309,9 @@ impl Metadata {
             .map(|(i, to)| Broker { id: -1 - i as i32, endpoint: to.clone(), rack: None })
             .collect();
         for topic in &mut self.topics {
-            for partition in &mut topic.partitions {
-                partition.leader = None;
-            }
+            topic.partitions.clear();
+            topic.error = ErrorCode::NONE;
+            topic.resolved = false;
         }
         self.controller = None;
         self.needs_update = true;

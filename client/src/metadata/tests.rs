@@ -138,3 +138,16 @@ fn out_of_range_partition_indexes_are_ignored() {
     apply(&mut metadata, ms(0), &hostile);
     assert!(metadata.topic(topic).partitions.is_empty());
 }
+
+#[test]
+fn rebootstrap_forgets_partitions_and_their_leader_epochs() {
+    let mut metadata = metadata();
+    let topic = metadata.add_topic("t");
+    apply(&mut metadata, ms(0), &metadata_response(&[1, 2], 1, &[(1, 5)]));
+
+    metadata.rebootstrap();
+    assert!(metadata.topic(topic).partitions.is_empty());
+
+    apply(&mut metadata, ms(1000), &metadata_response(&[1, 2], 1, &[(2, 4)]));
+    assert_eq!(metadata.leader(topic, 0), Some(2));
+}

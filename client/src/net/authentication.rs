@@ -50,7 +50,10 @@ impl<C> NetworkClient<C> {
         let login = self.settings.security.login.as_mut().expect("only a client with a login has sessions");
         let cx = SessionContext { now, login, fill_random: &mut |bytes| self.rng.fill_bytes(bytes) };
         match session.on_response(cx, frame) {
-            Ok(frames) => out.items.extend(frames.into_iter().map(|frame| Output::Send { conn, frame })),
+            Ok(frames) => {
+                out.items.extend(frames.into_iter().map(|frame| Output::Send { conn, frame }));
+                self.finish_connecting(now, index, out);
+            }
             Err(error) => {
                 self.record_failure(index, ClientError::from_code(error.code, Some(&error.message)), out);
                 self.drop_connection(now, index, false, out);

@@ -73,8 +73,19 @@ impl<C> NetworkClient<C> {
     pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         let Some(index) = self.index_of_connection(conn) else { return };
         self.wakeup();
-        self.nodes[index].state = State::CheckingVersions;
         self.start_session(index, conn, out);
+        self.finish_connecting(now, index, out);
+    }
+
+    /// Ends the connection attempt and asks for the broker's versions, unless the login is still in progress.
+    pub(super) fn finish_connecting(&mut self, now: Instant, index: usize, out: &mut Outputs) {
+        let node = &mut self.nodes[index];
+        let is_logging_in = node.session.as_ref().is_some_and(|session| !session.is_authenticated());
+        if node.state != State::Connecting || is_logging_in {
+            return;
+        }
+
+        node.state = State::CheckingVersions;
         let latest = ApiKey::ApiVersions.info().stable().map_or(0, |range| range.max);
         self.send_api_versions(now, index, latest, out);
     }
@@ -204,7 +215,7 @@ impl<C> NetworkClient<C> {
         let Some(index) = self.index_of_connection(conn) else { return };
         let node = &mut self.nodes[index];
         node.conn = None;
-        if node.state == State::Connecting {
+        if node.state == State::Connecting && node.session.is_none() {
             let text = format!(
                 "Connection to node {} ({}) could not be established ({reason}). Node may not be available.",
                 node.id, node.endpoint

@@ -7,6 +7,7 @@
 //! abandoned after `socket.connection.setup.timeout.ms`.
 //!
 //! With SASL, a session below the requests authenticates each connection first: see [`wire::security::ClientSession`].
+//! That login is part of the connection attempt.
 //!
 //! After a response with a throttle time, nothing is sent to that broker until the time has passed (KIP-219).
 //!
@@ -182,6 +183,9 @@ impl<C> NetworkClient<C> {
             Input::Closed { conn, reason } => self.on_closed(now, conn, reason, out),
             Input::HandshakeFailed { conn, message } => self.on_handshake_failed(now, conn, message, out),
             Input::Frame { conn, frame } => self.received(now, conn, frame, out),
+            Input::Timer if self.rebootstrap_at().is_some_and(|at| at <= now) => {
+                self.disconnect_and_rebootstrap(now, out)
+            }
             Input::Timer if self.sleeps_until.is_some() => {}
             // Fast path: most timers belong to the owner.
             Input::Timer
@@ -206,11 +210,8 @@ impl<C> NetworkClient<C> {
     fn metadata_deadline(&self) -> Option<Instant> {
         // An update that waits for a connection is woken by a connection event or the end of a node's
         // backoff.
-        if self.metadata_awaits_broker {
-            self.metadata.rebootstrap_at().filter(|_| self.settings.rebootstrap)
-        } else {
-            self.metadata.next_update()
-        }
+        let update = self.metadata.next_update().filter(|_| !self.metadata_awaits_broker);
+        update.or_else(|| self.rebootstrap_at())
     }
 
     // --- sending
@@ -323,6 +324,15 @@ impl<C> NetworkClient<C> {
             let (node, outcome) = (id, Outcome::Sent);
             self.completions.push_back(Completion { call, node, key, version, correlation, outcome });
         }
+    }
+
+    /// Returns the contexts of the owner's requests in flight.
+    pub fn calls_mut(&mut self) -> impl Iterator<Item = &mut C> {
+        let requests = self.nodes.iter_mut().flat_map(|node| &mut node.in_flight);
+        requests.filter_map(|request| match &mut request.kind {
+            RequestKind::Call(call) => Some(call),
+            RequestKind::Versions | RequestKind::Metadata => None,
+        })
     }
 
     /// Closes the connection to a broker, for example after a coordinator has moved. Its requests in flight

@@ -13,6 +13,7 @@ use wire::sans_io::Instant;
 use wire::{ApiKey, Rope};
 
 use super::node::{InFlight, RequestKind, State};
+use super::sleep::CLOCK_RESOLUTION;
 use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, WarningKind};
@@ -65,10 +66,6 @@ impl<C> NetworkClient<C> {
     #[inline(never)]
     fn update_metadata(&mut self, now: Instant, out: &mut Outputs) {
         self.metadata.record_attempt(now);
-        if self.settings.rebootstrap && self.metadata.rebootstrap_at().is_some_and(|at| at <= now) {
-            self.rebootstrap(out);
-            self.metadata.record_attempt(now);
-        }
         let mut choice = self.choose_node(now);
         if matches!(choice, Choice::Unavailable) && self.settings.rebootstrap && !self.any_ready() {
             self.rebootstrap(out);
@@ -78,8 +75,8 @@ impl<C> NetworkClient<C> {
         self.metadata_awaits_broker = !matches!(choice, Choice::Ready(_));
         match choice {
             Choice::Ready(at) => self.send_metadata_request(now, at, out),
-            Choice::Connect(at) if !self.any_connecting() => self.connect(now, at, out),
-            Choice::Connect(_) | Choice::Connecting => {}
+            Choice::Connect(at) => self.connect(now, at, out),
+            Choice::Connecting => {}
             Choice::Unavailable => {
                 self.nodes.iter_mut().for_each(|node| node.connect_requested |= node.known)
             }
@@ -151,8 +148,22 @@ impl<C> NetworkClient<C> {
         self.nodes.iter().any(|node| node.known && node.state == State::Ready)
     }
 
-    fn any_connecting(&self) -> bool {
-        self.nodes.iter().any(|node| matches!(node.state, State::Connecting | State::CheckingVersions))
+    /// Returns the time at which updates have failed for longer than `metadata.recovery.rebootstrap.trigger.ms`.
+    #[inline]
+    pub(super) fn rebootstrap_at(&self) -> Option<Instant> {
+        self.metadata.rebootstrap_at().filter(|_| self.settings.rebootstrap).map(|at| at + CLOCK_RESOLUTION)
+    }
+
+    /// Gives up the connections to all known brokers, and bootstraps again (KIP-1102, `NetworkClient.handleRebootstrap`).
+    #[cold]
+    #[inline(never)]
+    pub(super) fn disconnect_and_rebootstrap(&mut self, now: Instant, out: &mut Outputs) {
+        for index in 0..self.nodes.len() {
+            if self.nodes[index].known {
+                self.drop_connection(now, index, false, out);
+            }
+        }
+        self.rebootstrap(out);
     }
 
     fn rebootstrap(&mut self, out: &mut Outputs) {
@@ -178,6 +189,12 @@ impl<C> NetworkClient<C> {
             return self.handle_describe_cluster_response(now, index, version, frame, out);
         }
         match decode_response::<MetadataRequest>(frame, version) {
+            Ok((_, response))
+                if self.settings.rebootstrap && response.error_code == ErrorCode::REBOOTSTRAP_REQUIRED.0 =>
+            {
+                self.metadata.on_update_failed(now, &mut self.rng);
+                self.disconnect_and_rebootstrap(now, out);
+            }
             Ok((_, response)) => {
                 self.metadata.handle_response(now, &response, &mut self.rng);
                 self.sync_nodes();

@@ -15,7 +15,7 @@ use super::node::{Node, State};
 use crate::io::Outputs;
 
 /// Java compares whole milliseconds, and a timeout must be exceeded, not only reached.
-const CLOCK_RESOLUTION: Nanos = Nanos::from_millis(1);
+pub(super) const CLOCK_RESOLUTION: Nanos = Nanos::from_millis(1);
 
 impl<C> NetworkClient<C> {
     /// Returns the time at which the thread wakes by itself, or `None` if it is awake.

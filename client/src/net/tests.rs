@@ -5,6 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::frame::encode_response;
+use wire::messages::metadata_response::MetadataResponse;
 use wire::messages::produce_request::ProduceRequest;
 use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
 use wire::sans_io::{Instant, Nanos};
@@ -139,6 +140,70 @@ fn rebootstraps_when_all_brokers_are_gone() {
     let before = fake.acked().len();
     fake.run(&mut shop, ms(9000));
     assert!(fake.acked().len() > before + 20);
+}
+
+#[test]
+fn send_blocks_after_a_rebootstrap_and_the_application_catches_up() {
+    let mut fake = FakeCluster::new(1, 1);
+    let mut shop = producer(&[("max.block.ms", "3000")]);
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(1050));
+
+    fake.kill(1);
+    fake.run(&mut shop, ms(8000));
+    let failures: Vec<_> = fake.failed().into_iter().map(|(number, _, _, text)| (number, text)).collect();
+    let text = "Topic t not present in metadata after 3000 ms.";
+    assert_eq!(failures, [(12, text.into()), (13, text.into())]);
+
+    fake.down.clear();
+    fake.run(&mut shop, ms(9950));
+    assert_eq!(fake.acked().len(), 100 - failures.len());
+}
+
+#[test]
+fn the_rebootstrap_trigger_does_not_wait_for_a_request_in_flight() {
+    let mut fake = FakeCluster::new(1, 1);
+    let trigger = ("metadata.recovery.rebootstrap.trigger.ms", "2000");
+    let mut shop = producer(&[trigger, ("metadata.max.age.ms", "1000")]);
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(950));
+
+    fake.unresponsive.push(1);
+    fake.run(&mut shop, ms(5000));
+    let at = warnings(&fake, "Rebootstrapping");
+    assert!(at.len() == 1 && (ms(3000)..ms(3050)).contains(&at[0]), "{at:?}");
+}
+
+#[test]
+fn a_broker_can_require_a_rebootstrap() {
+    let mut fake = FakeCluster::new(1, 1);
+    let mut shop = producer(&[("metadata.max.age.ms", "1000")]);
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(500));
+
+    let handler = |version, correlation, _: &mut wire::Reader<'_>| {
+        let error_code = wire::ErrorCode::REBOOTSTRAP_REQUIRED.0;
+        let response = MetadataResponse { error_code, ..MetadataResponse::default() };
+        Some(encode_response(ApiKey::Metadata, version, correlation, &response).unwrap())
+    };
+    fake.handlers.insert(ApiKey::Metadata, Box::new(handler));
+    fake.run(&mut shop, ms(1500));
+    assert_eq!(warnings(&fake, "Rebootstrapping").len(), 1);
+}
+
+#[test]
+fn a_login_must_end_within_the_setup_timeout() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.handlers.insert(ApiKey::ApiVersions, Box::new(|_, _, _| None));
+    let login = r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="shop" password="secret";"#;
+    let mut shop = producer(&[
+        ("security.protocol", "SASL_PLAINTEXT"),
+        ("sasl.mechanism", "PLAIN"),
+        ("sasl.jaas.config", login),
+    ]);
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(13_000));
+    assert_eq!(warnings(&fake, "socket connection setup timeout").len(), 1);
 }
 
 /// Otherwise its timer would fire in a busy loop.

@@ -74,7 +74,7 @@ enum Downgrade {
 /// The events that came shortly before a group stopped being stable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RebalanceCause {
-    /// The group's leader, which has a rack, went back to its bootstrap servers.
+    /// The group's leader went back to its bootstrap servers.
     pub leader_rebootstrapped: bool,
     /// The session of a member or a broker expired, such a member returned, or the coordinator moved.
     pub timed_out: bool,
@@ -210,9 +210,7 @@ impl GroupHistory {
                     group.leader_returned = Some((*generation, counts));
                 }
             }
-            ClientEvent::Warning { kind: WarningKind::Rebootstrap, .. }
-                if member.is_leader && member.has_rack =>
-            {
+            ClientEvent::Warning { kind: WarningKind::Rebootstrap, .. } if member.is_leader => {
                 group.leader_rebootstrapped_at = Some(at);
             }
             ClientEvent::OffsetsCommitted { offsets, .. }

@@ -344,7 +344,7 @@ impl Consumer {
                 classic.heartbeat_failures = 0;
             }
             Err(error) if error.code == ErrorCode::FENCED_INSTANCE_ID => classic.failed = Some(error),
-            Err(error) if error.code == ErrorCode::GROUP_AUTHORIZATION_FAILED => classic.failed = Some(error),
+            // Even a denied heartbeat is retried. The application gets that error from the next lookup or join.
             Err(_) => {
                 classic.heartbeat_at = now + backoff.after(classic.heartbeat_failures, &mut self.rng);
                 classic.heartbeat_failures = classic.heartbeat_failures.saturating_add(1);
@@ -364,7 +364,6 @@ impl Consumer {
             return Ok(());
         }
         out.event(|| ClientEvent::RequestFailed { api: ApiKey::Heartbeat, error });
-        let id = self.group_mut().id.clone();
         let classic = self.group_mut().classic();
         let failure = || Err(ClientError::from_code(error, None));
         match error {
@@ -385,10 +384,6 @@ impl Consumer {
                 }
                 classic.reset_on_error("HEARTBEAT", error);
                 failure()
-            }
-            ErrorCode::GROUP_AUTHORIZATION_FAILED => {
-                let text = format!("Not authorized to access group: {id}");
-                Err(ClientError::from_code(error, Some(&text)))
             }
             _ => failure(),
         }

@@ -35,6 +35,8 @@ const LAST_WITH_NAMES: i16 = 9;
 pub(in crate::consumer) enum CommitPurpose {
     /// `commitSync`.
     Sync,
+    /// `commitSync` has timed out while the request was in flight.
+    Abandoned,
     /// `commitAsync`.
     Async,
     /// `auto.commit.interval.ms` has elapsed.
@@ -72,7 +74,8 @@ pub(in crate::consumer) struct Commits {
     pub waiting: Vec<Commit>,
     /// Asynchronous commits in flight, automatic ones included.
     pub in_flight: usize,
-    sync_pending: bool,
+    /// The time at which `commitSync` times out, while the application is in it.
+    sync_deadline: Option<Instant>,
     /// True while an automatic commit (periodic, or before a rebalance) is in progress.
     automatic: bool,
     /// Retry deadline of a failed commit that is blocking a rebalance.
@@ -85,7 +88,7 @@ pub(in crate::consumer) struct Commits {
 impl Commits {
     /// Returns true while the application is in `commitSync`.
     pub fn is_sync_pending(&self) -> bool {
-        self.sync_pending
+        self.sync_deadline.is_some()
     }
 }
 
@@ -126,7 +129,9 @@ impl Consumer {
             sent_generation: Generation::none(),
         };
         let group = self.group_mut();
-        group.commits.sync_pending |= purpose == CommitPurpose::Sync;
+        if purpose == CommitPurpose::Sync {
+            group.commits.sync_deadline = Some(commit.deadline);
+        }
         let invalid = commit.offsets.iter().find(|(_, offset)| offset.offset < 0);
         if let Some((_, offset)) = invalid {
             let error = ClientError::illegal_argument(format!("Invalid offset: {}", offset.offset));
@@ -165,6 +170,32 @@ impl Consumer {
         group.commits.waiting.retain(|waiting| waiting.purpose != CommitPurpose::Auto);
         let offsets = self.all_consumed();
         self.start_commit(now, CommitPurpose::Auto, offsets, out);
+    }
+
+    /// Ends a `commitSync` whose request is still in flight after `default.api.timeout.ms`. The request can still succeed.
+    pub(super) fn expire_sync_commit(&mut self, now: Instant, out: &mut Outputs) {
+        let group = self.group_mut();
+        let Some(deadline) = group.commits.sync_deadline else { return };
+        if deadline > now {
+            return group.wake_at(deadline);
+        }
+
+        let sent = self.net.calls_mut().find_map(|call| match call {
+            Call::Commit(commit) if commit.purpose == CommitPurpose::Sync => Some(commit),
+            _ => None,
+        });
+        let Some(sent) = sent else { return };
+        let commit = Commit::clone(sent);
+        sent.purpose = CommitPurpose::Abandoned;
+
+        self.emit_unanswered(&commit, out);
+        self.commit_timed_out(now, commit, out);
+    }
+
+    fn emit_unanswered(&mut self, commit: &Commit, out: &mut Outputs) {
+        let group = self.group_mut().id.clone();
+        let offsets = commit.offsets.iter().map(|(partition, offset)| (partition.clone(), offset.offset));
+        out.event(|| ClientEvent::CommitUnanswered { group, offsets: offsets.collect() });
     }
 
     /// Sends the queued commits that can be sent now.
@@ -302,9 +333,7 @@ impl Consumer {
                 }
             },
             outcome => {
-                let group = self.group_mut().id.clone();
-                let offsets = commit.offsets.iter().map(|(partition, o)| (partition.clone(), o.offset));
-                out.event(|| ClientEvent::CommitUnanswered { group, offsets: offsets.collect() });
+                self.emit_unanswered(commit, out);
                 Err(self.coordinator_disconnected(outcome))
             }
         };
@@ -454,7 +483,7 @@ impl Consumer {
                 let gone = (result.as_ref()).is_err_and(|e| e.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
                 !gone && matches!(group.membership, Membership::Consumer(_))
             }
-            CommitPurpose::Async | CommitPurpose::Auto => false,
+            CommitPurpose::Abandoned | CommitPurpose::Async | CommitPurpose::Auto => false,
         };
         if retriable && should_retry && commit.deadline > now {
             if commit.purpose == CommitPurpose::Prepare {
@@ -480,6 +509,7 @@ impl Consumer {
         match &result {
             Ok(()) if offsets.is_empty() => {}
             Ok(()) => out.event(|| ClientEvent::OffsetsCommitted { group: id, offsets }),
+            Err(_) if commit.purpose == CommitPurpose::Abandoned => {}
             // The commit will be repeated with the offsets consumed by then.
             Err(_) if retriable && matches!(commit.purpose, CommitPurpose::Auto | CommitPurpose::Prepare) => {
             }
@@ -490,9 +520,10 @@ impl Consumer {
         let is_fenced = result.as_ref().is_err_and(|error| error.code == ErrorCode::FENCED_INSTANCE_ID);
         match commit.purpose {
             CommitPurpose::Sync => {
-                group.commits.sync_pending = false;
+                group.commits.sync_deadline = None;
                 group.commits.result = Some(result);
             }
+            CommitPurpose::Abandoned => {}
             CommitPurpose::Async => group.commits.fenced |= is_fenced,
             CommitPurpose::Auto => {
                 group.commits.fenced |= is_fenced;

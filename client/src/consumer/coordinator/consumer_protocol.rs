@@ -220,6 +220,11 @@ impl Consumer {
         if self.consumer_member().is_inactive() {
             return;
         }
+        // Java looks for the coordinator at once, and checks `max.poll.interval.ms` only while it knows one.
+        if self.group_mut().lookup.node.is_none() {
+            return self.find_coordinator(now, out);
+        }
+
         let group = self.group_mut();
         if group.poll_deadline.is_some_and(|deadline| deadline <= now) {
             group.poll_deadline = None;
@@ -432,6 +437,8 @@ impl Consumer {
                 self.consumer_member().retry_at = now;
             }
             ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => {}
+            // The member stays, in case the application handles the exception.
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED => self.fail(ClientError::from_code(error, None)),
             ErrorCode::FENCED_MEMBER_EPOCH | ErrorCode::UNKNOWN_MEMBER_ID => {
                 if !self.consumer_member().is_inactive() {
                     self.lose_all_partitions(out);

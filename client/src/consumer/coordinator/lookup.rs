@@ -7,7 +7,7 @@ use alloc::vec;
 use wire::ApiKey;
 use wire::error::ErrorCode;
 use wire::messages::find_coordinator_request::FindCoordinatorRequest;
-use wire::sans_io::{Endpoint, Instant};
+use wire::sans_io::{Endpoint, Instant, Nanos};
 
 use super::super::fetcher::transport_error;
 use super::super::{Call, Consumer};
@@ -20,11 +20,20 @@ use crate::net::{Completion, Outcome, SendOptions};
 /// First version that batches groups.
 const FIRST_WITH_KEYS: i16 = 4;
 
+/// The time after which a member of a classic group repeats a lookup that has no response, so that a silent broker
+/// does not hold it up for `request.timeout.ms`.
+///
+/// Java's heartbeat thread discards the pending lookup whenever it gets the coordinator's lock
+/// (`clearFindCoordinatorFuture`), and the application releases that lock between two polls. This is the time of two
+/// polls, and longer than a lookup usually waits behind a Fetch.
+const LOOKUP_REPEAT_INTERVAL: Nanos = Nanos::from_secs(1);
+
 #[derive(Clone, Debug, Default)]
 pub(in crate::consumer) struct CoordinatorLookup {
     /// Node id of the coordinator connection.
     pub node: Option<i32>,
-    in_flight: bool,
+    /// The time at which the request was sent whose response is awaited.
+    sent_at: Option<Instant>,
     retry_at: Instant,
     failures: u32,
 }
@@ -58,10 +67,16 @@ impl Consumer {
         false
     }
 
-    fn find_coordinator(&mut self, now: Instant, out: &mut Outputs) {
+    pub(super) fn find_coordinator(&mut self, now: Instant, out: &mut Outputs) {
         let group = self.group_mut();
-        if group.lookup.in_flight {
-            return;
+        if let Some(sent_at) = group.lookup.sent_at {
+            if !matches!(&group.membership, Membership::Classic(classic) if classic.heartbeats_enabled) {
+                return;
+            }
+            let repeat_at = sent_at + LOOKUP_REPEAT_INTERVAL;
+            if repeat_at > now {
+                return group.wake_at(repeat_at);
+            }
         }
         if group.lookup.retry_at > now {
             return group.wake_at(group.lookup.retry_at);
@@ -71,7 +86,8 @@ impl Consumer {
             return self.fail(ClientError::unsupported_version("The node does not support FIND_COORDINATOR"));
         };
         let group = self.group_mut();
-        group.lookup.in_flight = true;
+        group.lookup.sent_at = Some(now);
+        group.wake_at(now + LOOKUP_REPEAT_INTERVAL);
         let id = group.id.clone();
         let request = match version >= FIRST_WITH_KEYS {
             true => FindCoordinatorRequest { coordinator_keys: vec![(&*id).into()], ..Default::default() },
@@ -86,7 +102,13 @@ impl Consumer {
         completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        self.group_mut().lookup.in_flight = false;
+        let lookup = &mut self.group_mut().lookup;
+        lookup.sent_at = None;
+        // A lookup was repeated, and the other request has succeeded.
+        if lookup.node.is_some() {
+            return;
+        }
+
         let Outcome::Response(frame) = &completion.outcome else {
             let error = transport_error(&completion.outcome);
             out.event(|| ClientEvent::RequestFailed { api: ApiKey::FindCoordinator, error });

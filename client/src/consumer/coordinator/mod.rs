@@ -142,6 +142,7 @@ impl Consumer {
             self.keep_alive(now.mono, out);
         }
         self.send_commits(now.mono, out);
+        self.expire_sync_commit(now.mono, out);
         self.send_offset_fetches(now.mono, out);
     }
 

@@ -253,6 +253,26 @@ fn poll_timeout_leaves_and_rejoins() {
     assert_eq!(fake.polled(0).len(), 4);
 }
 
+#[test]
+fn poll_timeout_goes_unnoticed_without_a_coordinator() {
+    let (mut fake, script, plan) = consumer_protocol_cluster(1);
+    fake.produce(0, &["shop-0"]);
+    let mut slow = consumer_protocol_spec(Commit::Auto, &[("max.poll.interval.ms", "8000")]);
+    slow.processing = Nanos::from_secs(10);
+    let mut billing = process(slow);
+    fake.start(&mut billing);
+    fake.run(&mut billing, ms(1_000));
+
+    fake.kill(2);
+    script.borrow_mut().inject_errors(ApiKey::FindCoordinator, &[ErrorCode::COORDINATOR_NOT_AVAILABLE; 100]);
+    fake.run(&mut billing, ms(11_000));
+
+    script.borrow_mut().errors.clear();
+    script.borrow_mut().node = 1;
+    fake.run(&mut billing, ms(15_000));
+    assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0 =0"]);
+}
+
 /// An application that only polls.
 struct App {
     consumer: Consumer,

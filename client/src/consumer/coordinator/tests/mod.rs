@@ -1,6 +1,7 @@
 //! Tests of one member against a scripted coordinator, for which other members exist only as ids.
 
 mod consumer_protocol;
+mod timeouts;
 mod verifiable;
 mod world;
 

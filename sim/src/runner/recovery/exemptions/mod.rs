@@ -13,8 +13,8 @@
 //!   commit of everything had been acknowledged.
 //! - **A53.** The partition was added, then the static leader returned with `skipAssignment`, and no member
 //!   has the partition in that generation.
-//! - **A55.** The group's leader, which has a rack, rebootstrapped at most 10 s before the rebalance, and it
-//!   closes idle connections to the only broker.
+//! - **A55.** The group's leader rebootstrapped at most 10 s before the rebalance, and it closes idle
+//!   connections to the only broker.
 //! - **A57.** The last member of the consumer protocol left, the coordinator moved before the rebalance was
 //!   complete, and no member has the partition.
 //! - **A59.** A member is retrying its commit before a rebalance, and owns a partition that no longer exists.
