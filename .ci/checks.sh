@@ -266,6 +266,7 @@ check lessons-on-kafka 70 "checked java page-modules chromium" "cd page && HIGHW
 check java-clients 60 "checked python java" "
   tests/interop/java-labs --highwater $checked
   tests/interop/java-waits --highwater $checked"
+check timeouts 15 "checked python java" "tests/interop/timeouts --highwater $checked"
 
 job hunt programs
 check programs-full 240 "checked $languages $databases" "tests/interop/programs --full --highwater $checked"
