@@ -271,12 +271,19 @@ fn timelines(release_name: &str, divergence: &Divergence, max_lines: usize) -> S
     let Divergence { core_seed, from_seconds, after, core, release } = divergence;
     let mut text = match from_seconds {
         Some(seconds) => format!("\nThe timelines diverge at {seconds:.1} s"),
-        None => "\nThe timelines have the same steps, changes of partitions and outages".to_owned(),
+        None => {
+            "\nThe timelines have the same steps, changes of partitions and outages since the first fault"
+                .to_owned()
+        }
     };
     if let Some(step) = after {
         let _ = write!(text, ", after {} at {:.1} s: {}", step.actor, step.at_seconds, step.text);
     }
     text.push('\n');
+    if let Some((TimelineLine { actor, text: event, .. }, is_of_core)) = divergence.first_difference() {
+        let name = if is_of_core { "Highwater" } else { release_name };
+        let _ = writeln!(text, "At that time, only {name} has: {actor}: {event}");
+    }
 
     let core_name = format!("Highwater, seed {core_seed} (the most similar)");
     for (name, lines) in [(core_name.as_str(), core), (release_name, release)] {

@@ -120,8 +120,9 @@ exemption_kinds! {
     GroupMovedOn = "the group's offset moved past them",
     /// Retention does not wait for a group.
     ExpiredUnread = "retention removed them before the group read them",
-    /// The violation `unseen` is always allowed. The message may still be there, and Kafka does not guarantee that
-    /// a partition can always be read.
+    /// The violation `unseen` is allowed if the scenario has left the partition broken, because the message may still
+    /// be there. It is not allowed if the partition has no leader after all faults are repaired, and no allowed damage
+    /// explains that.
     Unreadable = "the partition could not be read to its end",
 }
 

@@ -37,7 +37,7 @@ checkers! {
     StrongIsr = "StrongIsr",
     /// A leader must be in the ISR.
     LeaderInIsr = "LeaderInIsr",
-    /// A fenced broker must not join an ISR.
+    /// A fenced broker must not lead a partition, or join an ISR.
     EligibleIsr = "EligibleIsr",
     /// A broker that registers with the controller after a crash must not be in an ISR, or be an eligible
     /// leader replica.
@@ -87,12 +87,16 @@ checkers! {
     BrokerFollowsMetadata = "BrokerFollowsMetadata",
     /// After each start, a controller must register with the active controller.
     ControllerRegisters = "ControllerRegisters",
+    /// Once all faults have ended, a broker must not keep repeating a request that the controller refuses.
+    NoEndlessRetry = "NoEndlessRetry",
     /// A broker must delete the segments that are beyond `retention.ms` or `retention.bytes`.
     RetentionProceeds = "RetentionProceeds",
     /// A broker must not take a log directory offline, unless a fault of that broker explains it.
     LogDirStaysOnline = "LogDirStaysOnline",
     /// A node of Apache Kafka must not have an uncaught exception, unless a fault of that node explains it.
     NoUncaughtException = "NoUncaughtException",
+    /// A node must not halt by itself, unless a fault that it has suffered explains that.
+    NoUnexplainedHalt = "NoUnexplainedHalt",
     /// Between two rebalances of a group, a partition must be assigned to at most one member.
     SingleOwnerPerGeneration = "SingleOwnerPerGeneration",
     /// A group's committed offsets must not decrease.
@@ -201,6 +205,8 @@ impl Checker {
             | ControllerRegisters
             | LogDirStaysOnline
             | NoUncaughtException
+            | NoUnexplainedHalt
+            | NoEndlessRetry
             | CommittedMetadataNeverLost => Concern::Nodes,
             MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress
             | DifferentState | WrongResult | WrongRoute | Crash | SharedId => Concern::Program,
@@ -233,12 +239,14 @@ impl Checker {
     }
 
     /// The checkers of the nodes' health, which run after the last expectation.
-    pub const OF_NODE_HEALTH: [Checker; 5] = [
+    pub const OF_NODE_HEALTH: [Checker; 7] = [
         Checker::BrokerFollowsMetadata,
         Checker::ControllerRegisters,
+        Checker::NoEndlessRetry,
         Checker::RetentionProceeds,
         Checker::LogDirStaysOnline,
         Checker::NoUncaughtException,
+        Checker::NoUnexplainedHalt,
     ];
 
     /// The checkers that need more than a node's frames and files show, and so cannot judge Apache Kafka's nodes.

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 
 use broker_core::event::Event;
 use wire::{TopicPartition, Uuid};
-use world::{ProcEvent, ProcId, SimEventKind, SimTime};
+use world::{NodeView, ProcEvent, ProcId, SimEventKind, SimTime};
 
 use super::Role;
 use super::subscriber::{Observed, Subscriber};
+
+/// More free space than any single write of a node needs, in bytes.
+const AMPLE_SPACE: u64 = 64 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeLives {
@@ -15,6 +18,7 @@ pub(crate) struct NodeLives {
     starts: Vec<NodeStart>,
     /// The log directories that Highwater's nodes have given up, each as a clause with the reason.
     pub lost_dirs: Vec<(ProcId, SimTime, String)>,
+    pub halts: Vec<NodeHalt>,
     /// The last time at which a replica has deleted records.
     pub deletions: BTreeMap<(ProcId, TopicPartition), SimTime>,
     /// The last change of a setting, a partition or the active controller.
@@ -32,6 +36,17 @@ pub(crate) struct NodeStart {
     pub stale_registration: Option<Uuid>,
 }
 
+/// The end of a process that no step has ended.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeHalt {
+    pub proc: ProcId,
+    pub at: SimTime,
+    /// In the words of the node.
+    pub reason: String,
+    /// True if one of its disks has a size, and was nearly full.
+    pub lacked_space: bool,
+}
+
 impl NodeLives {
     /// Returns the last start of a node up to a time.
     pub fn start(&self, proc: ProcId, at: SimTime) -> Option<&NodeStart> {
@@ -47,12 +62,27 @@ impl NodeLives {
         self.starts.push(NodeStart { proc: event.proc, at, unfenced_at: None, stale_registration });
     }
 
+    fn on_halt(&mut self, reason: &str, event: &Observed<'_>) {
+        let Some(world) = event.world else { return };
+        let Some(config) = world.node_config(event.proc) else { return };
+        let disk = world.disk(world.host_of(event.proc));
+        let dirs = config.log_dirs.iter().chain([&config.metadata.dir]);
+        let lacked_space = dirs.filter_map(|dir| disk.space(dir)).any(|space| space.usable < AMPLE_SPACE);
+
+        let at = event.sim_event.at;
+        self.halts.push(NodeHalt { proc: event.proc, at, reason: reason.to_owned(), lacked_space });
+    }
+
     #[inline]
     fn on_node_event(&mut self, node_event: &Event, event: &Observed<'_>) {
         let at = event.sim_event.at;
         match node_event {
             Event::BrokerUnfenced { broker } => {
-                let proc = event.cluster.nodes.get(broker);
+                // The controller may have unfenced a process that has ended meanwhile.
+                let is_registered = |proc: &&ProcId| {
+                    event.world.and_then(|world| world.node_view(**proc)).is_some_and(NodeView::is_registered)
+                };
+                let proc = event.cluster.nodes.get(broker).filter(is_registered);
                 if let Some(start) = self.starts.iter_mut().rfind(|start| Some(&start.proc) == proc) {
                     start.unfenced_at.get_or_insert(at);
                 }
@@ -79,6 +109,9 @@ impl Subscriber for NodeLives {
         let Role::Node(id) = event.process.role else { return };
         match &event.sim_event.kind {
             SimEventKind::Proc(ProcEvent::Started { .. }) => self.on_start(id, event),
+            SimEventKind::Proc(ProcEvent::Halted { reason } | ProcEvent::OpenFailed { reason }) => {
+                self.on_halt(reason, event);
+            }
             SimEventKind::Node(node_event) => self.on_node_event(node_event, event),
             _ => {}
         }

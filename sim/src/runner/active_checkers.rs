@@ -46,8 +46,9 @@ impl ScenarioRunner {
             | OwnEpochFirst
             | MetadataLogMatching
             | FlushedBeforeCounted
-            | CommittedMetadataNeverLost => true,
-            BrokerFollowsMetadata | ControllerRegisters | RetentionProceeds => {
+            | CommittedMetadataNeverLost
+            | NoUnexplainedHalt => true,
+            BrokerFollowsMetadata | ControllerRegisters | NoEndlessRetry | RetentionProceeds => {
                 self.background_checkers.contains(checker)
             }
             LogDirStaysOnline => has_partitions,

@@ -169,7 +169,7 @@ fn assert_missed(kind: ExemptionKind, checker: &str, document: &Value) {
     let RunReport { violations: all, verdict, .. } = run(&document);
     let context = format!("{kind:?}: {:?}\n{document}", outline(&all));
 
-    // Kafka guarantees neither that a partition can be read, nor that a group processes it. So in their near misses the
+    // Kafka guarantees neither that a damaged log can be read, nor that a group processes it. So in their near misses the
     // messages are lost, and must not pass for unseen or missed.
     let is_always_allowed = matches!(checker, "unseen" | "missed");
     let broken = if is_always_allowed { "lost-write" } else { checker };

@@ -46,6 +46,7 @@ pub use engine::process::{
     ProcSpec, ProcState, ProcessFactory, WorkCost,
 };
 pub use engine::program::{ProgramCode, ProgramError, ProgramSpec};
+pub use engine::refusals::RefusalStreak;
 pub use engine::runtime::{Crash, Runtime, Simulation, run, run_in};
 pub use engine::step::{Step, WorldError};
 pub use engine::traffic::Traffic;

@@ -246,7 +246,7 @@ impl Run {
 fn summarize(first: &RunReport, core: &Seeds, releases: &[JudgedRun]) -> Comparison {
     let divergence = |release: &JudgedRun| {
         let seeds = (0..).zip(&core.runs).map(|(index, run)| (first.seed.wrapping_add(index), &run.timeline));
-        release.outcomes.timeline.divergence(seeds, core.tolerances.fencing_seconds)
+        release.outcomes.timeline.divergence(seeds, &core.tolerances)
     };
     let release_run = |release: &JudgedRun| ReleaseRun {
         version: release.version.clone(),

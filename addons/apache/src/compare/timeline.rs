@@ -1,24 +1,36 @@
 //! Finds where the timelines of two runs diverge, so that a difference can be followed up without another run.
 //!
 //! Much of a timeline is chance, such as which node is the active controller. So only its milestones are matched: steps,
-//! fencing, changes of partitions, and outages. The result is for display, and decides nothing.
+//! fencing, changes of partitions, and outages. Kafka's nodes start at another pace, so matching begins at the first fault,
+//! and the times of each run count from that fault. The result is for display, and decides nothing.
 
 use std::collections::BTreeMap;
 
 use account::{EntryKind, NodeChange, OutageReport, RunReport, TimelineEntry, VerbKind};
 use serde::Serialize;
 
+use super::Tolerances;
+
 /// Two timelines from where they diverge. The names of the fields are those of the JSON.
 #[derive(Clone, Debug, Serialize)]
 pub struct Divergence {
     /// The seed of the core that stays like the release for the longest time.
     pub core_seed: u64,
-    /// `None` if all milestones match. Both timelines are then complete.
+    /// The time of the first milestone that differs. `None` if all match, and both timelines are then complete.
     pub from_seconds: Option<f64>,
     /// The last step before `from_seconds`.
     pub after: Option<TimelineLine>,
     pub core: Vec<TimelineLine>,
     pub release: Vec<TimelineLine>,
+}
+
+impl Divergence {
+    /// Returns the first milestone that differs, and true if it is one of the core.
+    pub fn first_difference(&self) -> Option<(&TimelineLine, bool)> {
+        let is_first = |line: &&TimelineLine| line.differs && Some(line.at_seconds) == self.from_seconds;
+        let of_core = self.core.iter().find(is_first).map(|line| (line, true));
+        of_core.or_else(|| Some((self.release.iter().find(is_first)?, false)))
+    }
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -31,8 +43,12 @@ pub struct TimelineLine {
     /// The part of a milestone that the other run must have too.
     #[serde(skip)]
     milestone: Option<String>,
+    /// Set for a step other than `wait`.
     #[serde(skip)]
-    is_step: bool,
+    verb: Option<VerbKind>,
+    /// Set for the end of an outage.
+    #[serde(skip)]
+    outage_seconds: Option<f64>,
 }
 
 /// The entries of a run that are not routine, and its outages, in the order of time.
@@ -47,50 +63,72 @@ impl ComparedTimeline {
         ComparedTimeline(lines)
     }
 
-    /// Compares this run of a release with the most similar of the core's `seeds`. Milestones match if they are at most
-    /// `tolerance_seconds` apart.
+    /// Compares this run of a release with the most similar of the core's `seeds`.
     pub fn divergence<'a>(
         &self,
         seeds: impl Iterator<Item = (u64, &'a ComparedTimeline)>,
-        tolerance_seconds: f64,
+        tolerances: &Tolerances,
     ) -> Divergence {
         let time = |found: &Divergence| found.from_seconds.unwrap_or(f64::INFINITY);
-        let all = seeds.map(|(seed, core)| self.divergence_from(seed, core, tolerance_seconds));
+        let all = seeds.map(|(seed, core)| self.divergence_from(seed, core, tolerances));
         all.reduce(|best, next| if time(&next) > time(&best) { next } else { best })
             .expect("the core has run")
     }
 
-    fn divergence_from(&self, core_seed: u64, core: &ComparedTimeline, tolerance_seconds: f64) -> Divergence {
-        let mut release = self.marked(core, tolerance_seconds);
-        let mut core = core.marked(self, tolerance_seconds);
+    fn divergence_from(
+        &self,
+        core_seed: u64,
+        core: &ComparedTimeline,
+        tolerances: &Tolerances,
+    ) -> Divergence {
+        let sides =
+            [(core.marked(self, tolerances), core.origin()), (self.marked(core, tolerances), self.origin())];
 
-        let differing = core.iter().chain(&release).filter(|line| line.differs);
-        let from_seconds = differing.map(|line| line.at_seconds).reduce(f64::min);
-        let is_earlier = |line: &TimelineLine| from_seconds.is_some_and(|from| line.at_seconds < from);
-        let after = release.iter().rfind(|line| line.is_step && is_earlier(line)).cloned();
+        let differences = sides.iter().filter_map(|(lines, origin)| {
+            let at_seconds = lines.iter().find(|line| line.differs)?.at_seconds;
+            Some((at_seconds - origin, at_seconds))
+        });
+        let first = differences.min_by(|one, other| one.0.total_cmp(&other.0));
 
-        core.retain(|line| !is_earlier(line));
-        release.retain(|line| !is_earlier(line));
-        Divergence { core_seed, from_seconds, after, core, release }
+        let [(_, core), (earlier, release)] = sides.map(|(lines, origin)| -> (Vec<_>, Vec<_>) {
+            lines.into_iter().partition(|line| first.is_some_and(|(from, _)| line.at_seconds - origin < from))
+        });
+        let after = earlier.into_iter().rfind(|line| line.verb.is_some());
+        Divergence { core_seed, from_seconds: first.map(|(_, at_seconds)| at_seconds), after, core, release }
     }
 
-    /// Returns the lines, with a mark on each milestone that has no match of its own in `other`.
-    fn marked(&self, other: &ComparedTimeline, tolerance_seconds: f64) -> Vec<TimelineLine> {
+    /// Returns the index of the step that injects the first fault.
+    fn first_fault(&self) -> Option<usize> {
+        self.0.iter().position(|line| line.verb.is_some_and(VerbKind::is_fault))
+    }
+
+    /// Returns the time of the first fault, or zero without one.
+    fn origin(&self) -> f64 {
+        self.first_fault().map_or(0.0, |index| self.0[index].at_seconds)
+    }
+
+    /// Returns the lines, with a mark on each milestone since the first fault that has no match of its own in `other`.
+    fn marked(&self, other: &ComparedTimeline, tolerances: &Tolerances) -> Vec<TimelineLine> {
+        let shift_seconds = self.origin() - other.origin();
         let mut unmatched = BTreeMap::<&str, Vec<f64>>::new();
-        for line in &other.0 {
+        for line in &other.0[other.first_fault().unwrap_or(0)..] {
             if let Some(milestone) = &line.milestone {
-                unmatched.entry(milestone).or_default().push(line.at_seconds);
+                unmatched.entry(milestone).or_default().push(line.at_seconds + shift_seconds);
             }
         }
 
         let mut lines = self.0.clone();
-        for line in &mut lines {
+        for line in &mut lines[self.first_fault().unwrap_or(0)..] {
             let Some(milestone) = &line.milestone else { continue };
+            let is_near = |at: &f64| (at - line.at_seconds).abs() <= tolerances.fencing_seconds;
             let matched = unmatched.get_mut(milestone.as_str()).and_then(|times| {
-                let index = times.iter().position(|at| (at - line.at_seconds).abs() <= tolerance_seconds)?;
+                let index = times.iter().position(is_near)?;
                 Some(times.remove(index))
             });
-            line.differs = matched.is_none();
+
+            // In the other run, so short a wait may have been just too short for an outage.
+            let is_negligible = line.outage_seconds.is_some_and(|it| it <= tolerances.client_seconds);
+            line.differs = matched.is_none() && !is_negligible;
         }
         lines
     }
@@ -117,7 +155,11 @@ impl TimelineLine {
             text: text.clone(),
             differs: false,
             milestone,
-            is_step: matches!(kind, EntryKind::Step(verb) if *verb != VerbKind::Wait),
+            verb: match kind {
+                EntryKind::Step(verb) if *verb != VerbKind::Wait => Some(*verb),
+                _ => None,
+            },
+            outage_seconds: None,
         })
     }
 
@@ -131,7 +173,8 @@ impl TimelineLine {
             differs: false,
             milestone: Some(format!("an outage of {actor}")),
             actor,
-            is_step: false,
+            verb: None,
+            outage_seconds: Some(outage.seconds()),
         }
     }
 }
@@ -141,10 +184,16 @@ mod tests {
     use super::*;
 
     const FENCED: EntryKind = EntryKind::Node(NodeChange::Fenced);
+    const KILL: EntryKind = EntryKind::Step(VerbKind::Kill);
+    const TOLERANCES: &Tolerances =
+        &Tolerances { fencing_seconds: 2.0, client_seconds: 3.0, group_seconds: 6.0, messages: 0.0 };
 
     /// A run that kills a broker at 2 s, and then has these entries.
     fn run(entries: &[(f64, EntryKind, &str)]) -> ComparedTimeline {
-        let kill = [(2.0, EntryKind::Step(VerbKind::Kill), "kill broker-1")];
+        timeline(&[&[(2.0, KILL, "kill broker-1")], entries].concat())
+    }
+
+    fn timeline(entries: &[(f64, EntryKind, &str)]) -> ComparedTimeline {
         let line = |&(at_seconds, kind, text): &(f64, EntryKind, &str)| {
             let tone = account::Tone::Plain;
             TimelineLine::of_entry(&TimelineEntry {
@@ -155,7 +204,7 @@ mod tests {
                 kind,
             })
         };
-        ComparedTimeline(kill.iter().chain(entries).filter_map(line).collect())
+        ComparedTimeline(entries.iter().filter_map(line).collect())
     }
 
     fn marks(lines: &[TimelineLine]) -> Vec<(f64, bool)> {
@@ -174,7 +223,7 @@ mod tests {
             ]),
         ];
 
-        let found = release.divergence((7..).zip(&seeds), 2.0);
+        let found = release.divergence((7..).zip(&seeds), TOLERANCES);
         assert_eq!((found.core_seed, found.from_seconds), (8, Some(20.0)));
         assert_eq!(found.after.unwrap().text, "kill broker-1");
         assert_eq!(marks(&found.core), [(20.0, true), (21.0, false)]);
@@ -187,14 +236,39 @@ mod tests {
             run(&[(11.0, FENCED, "broker-1 fenced: one reason"), (11.1, FENCED, "broker-2 fenced")]);
         let core = run(&[(10.0, FENCED, "broker-2 fenced"), (10.1, FENCED, "broker-1 fenced: another")]);
 
-        let found = release.divergence_from(1, &core, 2.0);
+        let found = release.divergence_from(1, &core, TOLERANCES);
         assert_eq!((found.from_seconds, found.core.len()), (None, 3));
+    }
+
+    #[test]
+    fn the_first_difference_is_after_the_first_fault_and_counts_from_it() {
+        let release = timeline(&[
+            (1.0, FENCED, "broker-3 fenced"),
+            (7.0, KILL, "kill broker-1"),
+            (16.0, FENCED, "broker-1 fenced"),
+            (25.0, FENCED, "broker-2 fenced"),
+        ]);
+        let core = run(&[(11.0, FENCED, "broker-1 fenced"), (23.0, FENCED, "broker-3 fenced")]);
+
+        let found = release.divergence_from(1, &core, TOLERANCES);
+        let (line, is_of_core) = found.first_difference().unwrap();
+        assert_eq!((line.at_seconds, line.text.as_str(), is_of_core), (25.0, "broker-2 fenced", false));
+        assert_eq!(marks(&found.core), [(23.0, true)]);
+    }
+
+    #[test]
+    fn only_an_outage_above_the_tolerance_needs_a_match() {
+        for (seconds, expected) in [(1.0, None), (4.0, Some(7.0))] {
+            let mut release = run(&[(7.0, FENCED, "an outage of shop")]);
+            release.0[1].outage_seconds = Some(seconds);
+            assert_eq!(release.divergence_from(1, &run(&[]), TOLERANCES).from_seconds, expected);
+        }
     }
 
     #[test]
     fn a_repeated_milestone_needs_a_second_match() {
         let release = run(&[(11.0, FENCED, "broker-1 fenced"), (12.0, FENCED, "broker-1 fenced")]);
         let core = run(&[(11.0, FENCED, "broker-1 fenced")]);
-        assert_eq!(release.divergence_from(1, &core, 2.0).from_seconds, Some(12.0));
+        assert_eq!(release.divergence_from(1, &core, TOLERANCES).from_seconds, Some(12.0));
     }
 }

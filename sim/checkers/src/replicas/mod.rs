@@ -39,6 +39,7 @@ pub(crate) mod valid_high_watermark;
 
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState, TopicPartition};
+use broker_core::metadata::MetadataImage;
 use wire::sorted::SortedMap;
 use world::ProcEvent;
 
@@ -46,7 +47,7 @@ use crate::evidence::clock::Clock;
 use crate::replicas::storage::OpenedLog;
 use crate::replicas::storage::shutdowns::Shutdowns;
 use crate::{Observation, Violation};
-use eligible_isr::Ineligible;
+use eligible_isr::MetadataChange;
 use losses::Succession;
 use replication_quorum_superset::LeaderIsr;
 use state::{Partition, Replica};
@@ -95,7 +96,8 @@ pub struct Replicas {
     /// The last takeover, until the ledger has seen it.
     pub(crate) succession: Option<Succession>,
     nodes: Nodes,
-    ineligible: Ineligible,
+    /// The changes that are not checked yet, each with the controller that has committed it.
+    metadata_changes: Vec<(i32, MetadataChange)>,
     /// Partitions whose leader's ISR must be compared with the controller's.
     isr_changed: Vec<TopicPartition>,
     /// Brokers that lost data and have registered again since the last comparison.
@@ -143,6 +145,7 @@ impl Replicas {
     /// Handles the events that do not come with every batch.
     #[inline(never)]
     fn on_rare_event(&mut self, node: i32, event: &Event) {
+        self.metadata_changes.extend(MetadataChange::of(event).map(|change| (node, change)));
         match event {
             Event::LogFlushed { partition, up_to } => {
                 let replica = self.replica(node, partition);
@@ -180,10 +183,6 @@ impl Replicas {
                 self.isr_changed.push(partition.clone());
             }
             Event::BrokerRegistered { broker, .. } => self.registered(*broker),
-            Event::BrokerFenced { .. }
-            | Event::BrokerUnfenced { .. }
-            | Event::BrokerInControlledShutdown { .. }
-            | Event::ControllerActivated { .. } => self.ineligible.on_event(event),
             Event::ControlledShutdownStarted | Event::ControlledShutdownCompleted { .. } => {
                 self.shutdowns.on_event(node, event)
             }
@@ -312,9 +311,21 @@ impl Replicas {
         }
     }
 
-    /// Returns true if [`Replicas::compare`] has work to do.
+    /// Checks the metadata that controllers have changed in this step. `image_of` returns that of a running node.
+    pub(crate) fn check_metadata<'a>(&mut self, image_of: impl Fn(i32) -> Option<&'a MetadataImage>) {
+        for (controller, change) in self.metadata_changes.drain(..) {
+            if let Some(image) = image_of(controller) {
+                change.check(image, &mut self.violations);
+            }
+        }
+    }
+
+    /// Returns true if [`Replicas::compare`] or [`Replicas::check_metadata`] has work to do.
     pub(crate) fn has_pending_comparisons(&self) -> bool {
-        !self.isr_changed.is_empty() || !self.reregistered.is_empty() || !self.unclean.is_empty()
+        !self.isr_changed.is_empty()
+            || !self.reregistered.is_empty()
+            || !self.unclean.is_empty()
+            || !self.metadata_changes.is_empty()
     }
 
     /// Returns true if [`Replicas::take`] would return any violations.
@@ -474,8 +485,6 @@ impl Replicas {
         let partition = self.topics.partition(at);
         if let Some(before) = &partition.state {
             observations.extend(monotonic_epoch::changed(before, after));
-            let joined = self.ineligible.changed(before, after, reason);
-            observations.extend(joined);
             if was_unclean(before, after) {
                 partition.unclean_epoch = Some(after.leader_epoch);
             }

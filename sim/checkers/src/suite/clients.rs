@@ -10,6 +10,8 @@ use client::{ClientEvent, MessageId, Polled, SubmittedMessage, TopicPartition};
 use world::ProcId;
 
 use super::Checkers;
+use crate::ExemptionKind;
+use crate::evidence::Exemption;
 use crate::evidence::resends::Reset;
 use crate::history::{FinalRead, Message, PartitionIndex};
 use crate::ledger::Ack;
@@ -359,6 +361,21 @@ impl Checkers {
         }
     }
 
+    /// Records that a partition has no leader although all its faults are repaired. Nothing excuses its unread messages.
+    pub fn mark_offline_without_cause(&mut self, topic: &str, partition: i32) {
+        self.offline_without_cause.insert(TopicPartition::new(topic, partition));
+    }
+
+    /// Returns the exemption for messages that the final read has not reached.
+    pub(super) fn unreadable(&self, topic: &str, partition: i32) -> Option<Exemption> {
+        if self.offline_without_cause.contains(&TopicPartition::new(topic, partition)) {
+            return None;
+        }
+        let end = self.final_read_progress(topic, partition).map_or(0, |read| read.end);
+        let evidence = format!("The final read stopped at offset {end}, so the message may still be there.");
+        Some(ExemptionKind::Unreadable.because(evidence))
+    }
+
     /// Checks the history against the results of the final read.
     pub fn check_history(&mut self) {
         self.lose_all_unreachable();
@@ -379,5 +396,21 @@ impl Checkers {
     /// Returns the number of extra copies of a producer's messages.
     pub fn duplicated(&self, producer: u32) -> u64 {
         self.history.duplicated(producer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_excuses_a_partition_that_is_offline_without_a_cause() {
+        let text = r#"{ "cluster": { "brokers": 1 }, "steps": [{ "wait": "1s" }] }"#;
+        let file = scenario::parse(std::path::Path::new("offline.json"), text.to_owned()).unwrap();
+        let mut checkers = Checkers::new(&file.variant(None).unwrap());
+
+        checkers.mark_offline_without_cause("orders", 1);
+        assert!(checkers.unreadable("orders", 0).is_some());
+        assert!(checkers.unreadable("orders", 1).is_none());
     }
 }

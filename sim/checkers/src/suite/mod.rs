@@ -137,6 +137,8 @@ pub struct Checkers {
     commands: CommandBatches,
     /// The records without names that could not be read, until they are findings.
     unseen: Vec<(PartitionIndex, Entry)>,
+    /// The partitions that have no leader at the end, although the scenario has left nothing of them broken.
+    offline_without_cause: SortedSet<TopicPartition>,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -199,6 +201,7 @@ impl Checkers {
             earlier: EarlierFindings::default(),
             commands: CommandBatches::default(),
             unseen: Vec::new(),
+            offline_without_cause: SortedSet::new(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::new(scenario.cluster.release),

@@ -428,6 +428,7 @@ impl Checkers {
     #[inline(never)]
     fn compare_changed_isrs(&mut self, nodes: Nodes<'_>) -> bool {
         self.finish_loading(nodes);
+        self.replicas.check_metadata(|controller| Some(nodes.view(controller)?.image()));
         let incarnations = &self.incarnations;
         self.replicas.compare(|broker, at| {
             // The leader of a deleted topic is irrelevant to the new topic of that name, whose epochs

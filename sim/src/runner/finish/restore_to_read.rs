@@ -9,7 +9,9 @@ use checkers::history::PartitionIndex;
 use scenario::ClusterId;
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
+use world::World;
 
+use crate::runner::environment::view::SimView;
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment};
 use crate::runner::recovery::damage::PartitionKey;
 use crate::runner::{RunFailure, ScenarioRunner};
@@ -104,8 +106,28 @@ impl ScenarioRunner {
         for id in self.cluster_ids() {
             self.select(id);
             self.await_rest(env).await?;
+
+            let Some(simulation) = env.simulator() else { continue };
+            let world = simulation.world();
+            for Unreadable { key, .. } in unreadable.iter().filter(|it| it.cluster == id) {
+                if self.is_offline_without_cause(world, key) {
+                    self.observer.checkers.mark_offline_without_cause(&key.0, key.1);
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Returns true if a partition of a restored cluster has no leader, and the scenario has left nothing of it broken.
+    fn is_offline_without_cause(&self, world: &World, key: &PartitionKey) -> bool {
+        let Some(state) = self.observer.cluster.partitions.get(key) else { return false };
+        let nodes = self.scenario.cluster.nodes.iter();
+        let mut needed = nodes.filter(|node| node.controller || state.replicas.contains(&node.id));
+
+        !world.has_running_leader(self, &key.0, key.1)
+            && !self.damage(&SimView { runner: self, world }).blocks_reads(key)
+            && !self.is_metadata_broken(world.now())
+            && !needed.any(|node| self.is_left_broken(world, node))
     }
 
     /// Starts the heirs of some partitions and gives them time to take over. Controllers start too, except those that

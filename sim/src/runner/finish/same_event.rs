@@ -80,7 +80,7 @@ fn accompanies(expected: Checker, other: Checker, has_same_subject: bool) -> boo
         Duplicate => &[NonmonotonicSend, ContiguousSequences, NoZombieWrites],
         NoZombieWrites => &[Duplicate, TornTransaction, AbortedRead],
         TornTransaction => &[AbortedRead, HangingTransaction],
-        LogDirStaysOnline => &[NoUncaughtException],
+        LogDirStaysOnline | NoUnexplainedHalt => &[NoUncaughtException],
         SingleOwnerPerGeneration => &[CommittedOffsetMonotonic],
         NonmonotonicSend | ContiguousSequences => &[Duplicate, NonmonotonicSend, ContiguousSequences],
         AbortedRead | ReadCommitted | PrecommittedRead => &[AbortedRead, ReadCommitted, PrecommittedRead],

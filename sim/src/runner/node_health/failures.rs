@@ -1,50 +1,49 @@
-//! `NoUncaughtException` and `LogDirStaysOnline`: a part of a node fails only because of a fault of that very node.
+//! `NoUnexplainedHalt`, `NoUncaughtException` and `LogDirStaysOnline`: a node, or a part of it, fails only because of a
+//! fault that it has suffered. The rules use the faults and the times, and never the words of a node.
 
 use checkers::{Checker, Observation};
-use history::run::{Fault, How};
+use history::run::{Fault, How, LinkFaultKind};
 use scenario::{NodeDef, parse_kafka_version};
 use wire::sans_io::Nanos;
 use world::program::node::NodeFailure;
-use world::{ProcId, SimTime, World};
+use world::{FaultKind, ProcId, SimTime, World};
 
 use super::on_node;
 use crate::runner::ScenarioRunner;
 
 /// The time after a fault in which a request can still fail: the default of `request.timeout.ms`.
-const AFTERMATH: Nanos = Nanos::from_secs(30);
+pub(super) const AFTERMATH: Nanos = Nanos::from_secs(30);
 /// The time in which a controller reads its disk and joins the quorum. No event marks the end of that.
 const CONTROLLER_STARTUP: Nanos = Nanos::from_secs(10);
 
 /// A failure, with what its node was doing.
 #[derive(Clone, Copy, Debug)]
-struct Incident {
+pub(super) struct Incident {
     failure: NodeFailure,
-    at: SimTime,
-    is_starting: bool,
+    pub at: SimTime,
+    /// The start of the process that has failed.
+    pub started_at: SimTime,
+    pub is_starting: bool,
 }
 
 impl ScenarioRunner {
     /// Reports the failures in the selected cluster that no fault explains.
     pub(in crate::runner) fn check_node_failures(&mut self, world: &World) {
-        if !world.has_observed_nodes() && self.observer.node_lives.lost_dirs.is_empty() {
+        let lives = &self.observer.node_lives;
+        if !world.has_observed_nodes() && lives.lost_dirs.is_empty() && lives.halts.is_empty() {
             return;
         }
 
         let scenario = self.scenario.clone();
         for node in &scenario.cluster.nodes {
             let Some(proc) = world.proc(&node.name) else { continue };
-            let lost_dirs = self.observer.node_lives.lost_dirs.iter().filter(|(own, ..)| *own == proc);
-            let lost_dirs = lost_dirs.map(|(_, at, text)| (NodeFailure::LostLogDir, *at, text.clone()));
-            let logged = world.logged_errors(proc).into_iter();
-            let logged = logged.filter_map(|error| Some((error.failure?, error.at, error.message)));
-
-            for (failure, at, message) in Vec::from_iter(lost_dirs.chain(logged)) {
-                let incident = Incident { failure, at, is_starting: self.is_starting(node, proc, at) };
+            for (incident, message) in self.incidents(world, node, proc) {
                 if self.is_explained(world, node, proc, incident) {
                     continue;
                 }
 
-                let (checker, action) = match failure {
+                let (checker, action) = match incident.failure {
+                    NodeFailure::Halt => (Checker::NoUnexplainedHalt, "halted"),
                     NodeFailure::LostLogDir => (Checker::LogDirStaysOnline, "took a log directory offline"),
                     NodeFailure::Uncaught { .. } => {
                         (Checker::NoUncaughtException, "had an uncaught exception")
@@ -54,9 +53,48 @@ impl ScenarioRunner {
                 let text =
                     format!("{} {action}, and no fault of that node explains it: {message}", node.name);
                 let violation = on_node(Observation::new(checker, text), node);
-                self.observer.report_broken_guarantee(at.max(self.observer.origin), world.now(), violation);
+                let at = incident.at.max(self.observer.origin);
+                self.observer.report_broken_guarantee(at, world.now(), violation);
             }
         }
+    }
+
+    /// Returns true if healing the faults and starting a node need not bring it back.
+    pub(in crate::runner) fn is_left_broken(&self, world: &World, node: &NodeDef) -> bool {
+        if self.not_joined.contains(&node.name)
+            || self.addresses.contains_key(&node.name)
+            || self.is_reconfigured(node)
+            || self.may_refuse_nodes(world)
+        {
+            return true;
+        }
+
+        // A node that cannot start halts again after each restart.
+        let Some(proc) = world.proc(&node.name) else { return true };
+        let mut incidents = self.incidents(world, node, proc).into_iter().map(|(incident, _)| incident);
+        let last_halt = incidents.rfind(|incident| incident.failure == NodeFailure::Halt);
+        self.is_starting(node, proc, world.now())
+            && last_halt.is_some_and(|halt| self.is_explained(world, node, proc, halt))
+    }
+
+    /// Returns the failures of a node, each with its message.
+    fn incidents(&self, world: &World, node: &NodeDef, proc: ProcId) -> Vec<(Incident, String)> {
+        let lives = &self.observer.node_lives;
+        let lost_dirs = lives.lost_dirs.iter().filter(|(own, ..)| *own == proc);
+        let lost_dirs = lost_dirs.map(|(_, at, text)| (NodeFailure::LostLogDir, *at, text.clone()));
+        let logged = world.logged_errors(proc).into_iter();
+        let logged = logged.filter_map(|error| Some((error.failure?, error.at, error.message)));
+
+        // A cluster that does not start has a failure of its own.
+        let has_begun = self.observer.origin > SimTime::ZERO;
+        let halts = lives.halts.iter().filter(|halt| halt.proc == proc && has_begun);
+        let halts = halts.map(|halt| (NodeFailure::Halt, halt.at, halt.reason.clone()));
+
+        let incident = |(failure, at, message)| {
+            let started_at = lives.start(proc, at).map_or(SimTime::ZERO, |start| start.at);
+            (Incident { failure, at, started_at, is_starting: self.is_starting(node, proc, at) }, message)
+        };
+        lost_dirs.chain(logged).chain(halts).map(incident).collect()
     }
 
     fn is_starting(&self, node: &NodeDef, proc: ProcId, at: SimTime) -> bool {
@@ -64,6 +102,10 @@ impl ScenarioRunner {
             true => start.unfenced_at.is_none_or(|unfenced| at <= unfenced),
             false => at.since(start.at) <= CONTROLLER_STARTUP,
         })
+    }
+
+    fn is_reconfigured(&self, node: &NodeDef) -> bool {
+        self.setting_changes.iter().any(|(name, changes)| *name == node.name && !changes.is_empty())
     }
 
     fn is_explained(&self, world: &World, node: &NodeDef, proc: ProcId, incident: Incident) -> bool {
@@ -74,9 +116,7 @@ impl ScenarioRunner {
         }
 
         // A node may refuse the settings or the release that a step has given it.
-        let is_reconfigured =
-            self.setting_changes.iter().any(|(name, changes)| *name == node.name && !changes.is_empty());
-        if incident.is_starting && (is_reconfigured || was_downgraded(world, proc)) {
+        if incident.is_starting && (self.is_reconfigured(node) || was_downgraded(world, proc)) {
             return true;
         }
 
@@ -88,6 +128,13 @@ impl ScenarioRunner {
                 let mut dirs = world.node_config(proc).into_iter().flat_map(|config| &config.log_dirs);
                 dirs.any(|dir| disk.space(dir).is_some())
             }
+            NodeFailure::Halt => {
+                let mut halts = self.observer.node_lives.halts.iter();
+                halts.any(|halt| (halt.proc, halt.at) == (proc, incident.at) && halt.lacked_space)
+                    // A node can notice that the quorum has lost metadata before the checkers do.
+                    || self.is_metadata_broken(world.now())
+                    || self.was_kept_from_registering(world, (node, proc), incident)
+            }
         }
     }
 }
@@ -95,6 +142,9 @@ impl ScenarioRunner {
 /// Returns true if a fault of a node, or of one of its links, can have caused its failure.
 fn explains(fault: &Fault, incident: Incident) -> bool {
     let ended_within = |span: Nanos| fault.until.is_none_or(|until| incident.at <= until + span);
+    let has_hit_process = ended_within(incident.at.since(incident.started_at));
+    let is_halt = incident.failure == NodeFailure::Halt;
+
     fault.from <= incident.at
         && match fault.how {
             // A shutdown closes files and interrupts threads that are still at work.
@@ -102,7 +152,11 @@ fn explains(fault: &Fault, incident: Incident) -> bool {
             // Each later start reads what these have left on the disk.
             How::PowerLost | How::NewDisk => incident.is_starting,
             // Damaged bytes can be read at any later time.
-            How::Disk(_) => fault.destroys_data(),
+            How::Disk(FaultKind::BitFlip(..) | FaultKind::LyingSync) => true,
+            // An IO error halts the process that gets it, or the start that finds its half-written files.
+            How::Disk(_) => fault.destroys_data() && (!is_halt || has_hit_process || incident.is_starting),
+            // A node resolves the names in its settings when it starts.
+            How::Link(LinkFaultKind::Unresolved, _) if is_halt => incident.is_starting && has_hit_process,
             How::Paused | How::Link(..) | How::Intercepted(_) | How::Obstructed(..) => {
                 incident.failure == NodeFailure::Uncaught { is_of_network: true } && ended_within(AFTERMATH)
             }
@@ -145,9 +199,14 @@ mod tests {
             (How::PowerLost, NodeFailure::LostLogDir, 21, true, true),
             (How::PowerLost, NodeFailure::LostLogDir, 21, false, false),
             (How::Killed, NodeFailure::LostLogDir, 21, true, false),
+            (How::Killed, NodeFailure::Halt, 21, true, false),
+            (How::Paused, NodeFailure::Halt, 21, false, false),
+            (How::PowerLost, NodeFailure::Halt, 21, true, true),
+            (How::Disk(FaultKind::WriteError), NodeFailure::Halt, 21, false, true),
+            (How::Disk(FaultKind::WriteError), NodeFailure::Halt, 51, false, false),
         ] {
             fault.how = how;
-            let incident = Incident { failure, at: second(at), is_starting };
+            let incident = Incident { failure, at: second(at), started_at: second(at - 5), is_starting };
             assert_eq!(explains(&fault, incident), expected, "{how:?}, {incident:?}");
         }
     }

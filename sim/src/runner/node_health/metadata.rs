@@ -6,14 +6,15 @@ use history::run::How;
 use wire::sans_io::Nanos;
 use world::World;
 
-use super::{InspectedNode, Inspection, UndoneWork, WORKING_TIME, age, batches, on_node, segments};
+use super::{
+    InspectedNode, Inspection, USUAL_DELAY, UndoneWork, WORKING_TIME, age, batches, on_node, retries,
+    segments,
+};
 use crate::runner::ScenarioRunner;
 use crate::runner::recovery::bounds::LivenessBounds;
 
 /// 3.7-IV0, the first metadata version in which controllers register (KIP-919).
 const REGISTRATION_SINCE: i16 = 15;
-/// A healthy node needs far less than this to fetch a record or to register.
-const USUAL_DELAY: Nanos = Nanos::from_secs(2);
 
 /// A cluster with an active controller.
 struct LedCluster<'a> {
@@ -36,6 +37,8 @@ pub(super) fn inspect(
     if cluster.calm_time(leader).is_none() {
         return;
     }
+
+    retries::inspect(runner, world, nodes, leader, inspection);
 
     inspection.checkers.push(Checker::BrokerFollowsMetadata);
     // A broker that has never been unfenced may have a wrong address or password.
@@ -128,8 +131,7 @@ impl LedCluster<'_> {
         let LedCluster { runner, world, .. } = *self;
         let history = &runner.observer.outages.history;
         let cluster = &runner.scenario.cluster;
-        let has_authorizer = world.node_config(self.leader.proc)?.given.contains_key("authorizer.class.name");
-        if cluster.security.is_some() || has_authorizer || runner.is_metadata_broken(world.now()) {
+        if runner.may_refuse_nodes(world) || runner.is_metadata_broken(world.now()) {
             return None;
         }
 
@@ -137,7 +139,7 @@ impl LedCluster<'_> {
         for def in cluster.nodes.iter().filter(|def| def.controller && !runner.not_joined.contains(&def.name))
         {
             let proc = self.nodes.iter().find(|running| running.def.id == def.id)?.proc;
-            if self.may_have_moved(&def.name) || history.faults_of(proc).any(|it| it.how == How::NewDisk) {
+            if runner.may_have_moved(&def.name) || history.faults_of(proc).any(|it| it.how == How::NewDisk) {
                 return None;
             }
             faults.extend(history.faults_of(proc));
@@ -145,11 +147,5 @@ impl LedCluster<'_> {
             faults.extend(history.faults_between(proc, self.leader.proc));
         }
         runner.calm_time(world, faults.into_iter())
-    }
-
-    fn may_have_moved(&self, name: &str) -> bool {
-        let changes = self.runner.setting_changes.iter().filter(|(node, _)| node == name);
-        let mut settings = changes.flat_map(|(_, changes)| changes.set.keys().chain(&changes.unset));
-        self.runner.addresses.contains_key(name) || settings.any(|setting| setting.contains("listener"))
     }
 }

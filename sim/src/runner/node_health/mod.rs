@@ -1,7 +1,7 @@
 //! Finds nodes that have failed in ways that no client need notice.
 //!
-//! `failures` reports the uncaught exceptions and the lost log directories that no fault explains. The other checks are
-//! about work in the background, which `metadata` and `retention` inspect at the end of a run:
+//! `failures` reports the halts, uncaught exceptions and lost log directories that no fault explains. The other checks are
+//! about work in the background, which `metadata`, `retries` and `retention` inspect at the end of a run:
 //!
 //! 1. They list the [`UndoneWork`] of each node that no fault disturbs.
 //! 2. If none of it is overdue, the run ends. So a sound run takes no longer.
@@ -10,7 +10,9 @@
 
 mod failures;
 mod metadata;
+mod registration;
 mod retention;
+mod retries;
 
 use bytes::Bytes;
 use checkers::{Checker, Observation, Subject, Violation};
@@ -27,6 +29,8 @@ use crate::observer::node_lives::NodeStart;
 
 /// The time that work itself may take, once its timers have expired.
 const WORKING_TIME: Nanos = Nanos::from_secs(5);
+/// A healthy node needs far less than this to fetch a record, or to get a request through.
+const USUAL_DELAY: Nanos = Nanos::from_secs(2);
 /// The number of inspections while the run waits for one piece of work.
 const INSPECTIONS: u64 = 100;
 
@@ -127,9 +131,23 @@ impl ScenarioRunner {
     }
 
     /// Returns true if the quorum has lost or contradicted its metadata by a time. Kafka's nodes cannot cope with that.
-    fn is_metadata_broken(&self, at: SimTime) -> bool {
+    pub(super) fn is_metadata_broken(&self, at: SimTime) -> bool {
         let mut findings = self.observer.checkers.findings.iter();
         findings.any(|finding| finding.violation.subject == Subject::Quorum && finding.at <= at)
+    }
+
+    /// Returns true if the controllers can refuse a node, since a step may have changed its password or its ACLs.
+    fn may_refuse_nodes(&self, world: &World) -> bool {
+        let mut configs = self.observer.cluster.nodes.values().filter_map(|proc| world.node_config(*proc));
+        self.scenario.cluster.security.is_some()
+            || configs.any(|config| config.given.contains_key("authorizer.class.name"))
+    }
+
+    /// Returns true if a step has given a node another address or listener.
+    fn may_have_moved(&self, name: &str) -> bool {
+        let changes = self.setting_changes.iter().filter(|(node, _)| node == name);
+        let mut settings = changes.flat_map(|(_, changes)| changes.set.keys().chain(&changes.unset));
+        self.addresses.contains_key(name) || settings.any(|setting| setting.contains("listener"))
     }
 }
 

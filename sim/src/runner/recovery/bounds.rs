@@ -121,6 +121,18 @@ impl<'a> LivenessBounds<'a> {
         from_millis(self.quorum_ms() + request_ms + uptime.as_millis().min(MAX_REGISTRATION_BACKOFF_MS))
     }
 
+    /// Returns the time that a broker may need to register with a quorum that nothing disturbs. The session of its
+    /// earlier process must expire first, and an election begins that session again.
+    pub(crate) fn for_registration(&self) -> Duration {
+        let session_ms = self.node_setting("broker.session.timeout.ms");
+        from_millis(self.quorum_ms() + 2 * session_ms + self.node_setting("broker.heartbeat.interval.ms"))
+    }
+
+    /// Returns the time after which a broker has the metadata that makes its refused request right or needless.
+    pub(crate) fn for_end_of_refusals(&self) -> Duration {
+        from_millis(RECOVERY_MS + self.quorum_ms() + self.node_setting("broker.session.timeout.ms"))
+    }
+
     /// Returns the time after which nodes and clients have noticed a fault, and have acted on it.
     pub fn until_settled(&self) -> Duration {
         let session = self.node_setting("broker.session.timeout.ms");

@@ -14,6 +14,7 @@ mod outputs;
 mod probes;
 pub mod process;
 pub mod program;
+pub(crate) mod refusals;
 pub mod runtime;
 mod slow_disk;
 pub mod step;
@@ -104,6 +105,7 @@ pub struct World {
     inspector: Option<Box<dyn Inspector>>,
     /// One for each cluster whose nodes are seen only from outside.
     observers: Vec<Box<dyn observed::ClusterObserver>>,
+    refusals: refusals::Refusals,
     /// Set if the scenario has functions.
     functions: Option<Arc<program::function::FunctionHost>>,
     events_wanted: bool,
@@ -141,6 +143,7 @@ impl World {
             interception: None,
             inspector: None,
             observers: Vec::new(),
+            refusals: refusals::Refusals::default(),
             functions: None,
             events_wanted: true,
             counts: Counts::default(),

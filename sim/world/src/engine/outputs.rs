@@ -105,6 +105,9 @@ impl World {
             frame.len() as u64,
             frame.pieces(),
         );
+        if self.refusals.may_concern(&frame) {
+            self.follow_refusals(p, conn, &frame);
+        }
         // One branch for both, since this is the path of every frame.
         if self.capture.is_some() | self.interception.is_some() {
             return self.send_observed(p, conn, frame);

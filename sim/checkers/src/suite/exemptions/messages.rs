@@ -29,12 +29,6 @@ impl<'a> PartitionView<'a> {
         self.checkers.producer_of(message).filter(|producer| producer.topic == self.topic)
     }
 
-    pub(super) fn unreadable(self) -> Exemption {
-        let end = self.checkers.final_read_progress(self.topic, self.partition).map_or(0, |read| read.end);
-        ExemptionKind::Unreadable
-            .because(format!("The final read stopped at offset {end}, so the message may still be there."))
-    }
-
     pub(super) fn reused_offset(self, offset: i64, messages: [Message; 2]) -> Option<Exemption> {
         messages.into_iter().find_map(|message| self.record_gone(offset, Some(message)))
     }

@@ -117,7 +117,7 @@ impl<'a> PartitionView<'a> {
             (_, Detail::LostCommit { group, span }, _) => {
                 self.checkers.offsets_lost_during(group, span.clone())
             }
-            (Unseen, ..) => Some(self.unreadable()),
+            (Unseen, ..) => self.checkers.unreadable(self.topic, self.partition),
             (_, Detail::TwoMessages(first, second), Some(offset)) => {
                 self.reused_offset(offset, [*first, *second])
             }

@@ -12,7 +12,7 @@ use crate::evidence::real_nodes::ReadLog;
 use crate::history::{Compaction, FinalRead, Message, PartitionIndex};
 use crate::ledger::{Absence, Entry, Loss, Offsets, ProgramWrites, State, Unplaced, WriterKind};
 use crate::suite::clients::NOT_READ;
-use crate::{Checker, Detail, ExemptionKind, Observation};
+use crate::{Checker, Detail, Observation};
 
 pub(in crate::suite) const NOT_IN_LOG: &str = "the leader's log does not have it";
 
@@ -179,8 +179,8 @@ impl Checkers {
 
             let observation = Observation { checker: Checker::Unseen, offset, detail: Detail::None, text };
             let violation = observation.on_partition(&topic, partition);
-            let exemption = ExemptionKind::Unreadable.because("The record may still be there.".to_owned());
-            self.add_occurrences(now, violation, Some(exemption), entry.len(), std::iter::empty());
+            let exemption = self.unreadable(&topic, partition);
+            self.add_occurrences(now, violation, exemption, entry.len(), std::iter::empty());
         }
     }
 

@@ -64,7 +64,7 @@ pub struct LoggedError {
     pub failure: Option<NodeFailure>,
 }
 
-/// An error that has ended a part of a node.
+/// An error that has ended a node, or a part of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeFailure {
     /// An exception has ended a thread or a task.
@@ -73,6 +73,8 @@ pub enum NodeFailure {
         is_of_network: bool,
     },
     LostLogDir,
+    /// The process has ended by itself.
+    Halt,
 }
 
 /// A line that a node has printed, with its `\n`.
