@@ -96,10 +96,7 @@ fn requests_of(channel: ChannelId) -> Vec<Request> {
         ChannelId::Heartbeat => vec![
             request("BrokerHeartbeat", "broker-1", None),
             Request {
-                parts: vec![
-                    ("/cluster/brokers", json!(2)),
-                    ("/cluster/nodes", json!({ "broker-2": { "start": "later" } })),
-                ],
+                parts: vec![("/cluster/brokers", json!({ "1": {}, "2": { "start": "later" } }))],
                 trigger: vec![json!({ "start": "broker-2" })],
                 ..request("BrokerRegistration", "broker-2", None)
             },
@@ -107,7 +104,8 @@ fn requests_of(channel: ChannelId) -> Vec<Request> {
         ChannelId::AlterPartition => {
             let mut parts = two_brokers();
             parts.push(("/cluster/config/replica.lag.time.max.ms", json!(2_000)));
-            let trigger = vec![json!({ "cut": { "between": ["broker-1", "broker-2"] } })];
+            parts.push(("/clients", producer));
+            let trigger = vec![json!({ "cut": { "between": ["broker-1", "broker-2"] } }), start_producer];
             vec![Request { parts, trigger, ..request("AlterPartition", "broker-1", None) }]
         }
         ChannelId::Forwarding => vec![
@@ -120,18 +118,17 @@ fn requests_of(channel: ChannelId) -> Vec<Request> {
         ],
         ChannelId::DirectoryAssignments => vec![Request {
             parts: vec![(
-                "/cluster/nodes",
-                json!({ "broker-1": { "config": { "log.dirs": "/disks/a,/disks/b" } } }),
+                "/cluster/brokers",
+                json!({ "1": { "config": { "log.dirs": "/disks/a,/disks/b" } } }),
             )],
             trigger: vec![create_topic],
             ..request("AssignReplicasToDirs", "broker-1", None)
         }],
-        // The quorum keeps a majority while one controller restarts and another is frozen.
         ChannelId::ControllerRegistration => vec![Request {
-            parts: vec![
-                ("/cluster/controllers", json!(3)),
-                ("/cluster/nodes", json!({ "controller-103": { "start": "later" } })),
-            ],
+            parts: vec![(
+                "/cluster/controllers",
+                json!({ "101": {}, "102": {}, "103": { "start": "later" } }),
+            )],
             trigger: vec![json!({ "start": "controller-103" })],
             ..request("ControllerRegistration", "controller-103", None)
         }],

@@ -14,6 +14,7 @@ use apache::release::{Context, Release, Source};
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sim::runner::{self, RunOptions};
 use world::program::ProgramHost;
 
 /// The default of `--core-seeds`.
@@ -41,6 +42,11 @@ impl Pair {
             Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/recordings/{name}-{version}.json"));
         let file = scenario::parse(&path, format!("{document:#}")).unwrap_or_else(|error| panic!("{error}"));
         let on_core = file.variant(None).unwrap_or_else(|error| panic!("{error}"));
+
+        // A scenario that fails on both sides would be the same too.
+        let report = runner::run(&on_core, &RunOptions::of_seed(1)).unwrap().report;
+        let failed = report.steps.iter().find(|step| step.held == Some(false));
+        assert!(failed.is_none(), "{name}: {failed:?}\n{document}");
 
         let stored =
             std::fs::read(&path).ok().map(|json| serde_json::from_slice::<Recording>(&json).unwrap());
