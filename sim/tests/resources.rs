@@ -101,7 +101,7 @@ fn the_first_step_waits_for_the_logs_on_a_slow_disk() {
 #[test]
 fn a_hung_follower_leaves_the_isr_without_being_fenced() {
     assert_passes(&parse(json!({
-        "cluster": { "brokers": 2, "config": { "replica.lag.time.max.ms": 4000, "replica.socket.timeout.ms": 1000 } },
+        "cluster": { "brokers": 2, "config": { "replica.lag.time.max.ms": 4000, "request.timeout.ms": 1000 } },
         "topics": [{ "name": "a", "assignment": [[1, 2]] }, { "name": "b", "assignment": [[2]] }],
         "clients": { "shop": { "producer": { "topic": "a", "rate": "5/s" } } },
         "steps": [
