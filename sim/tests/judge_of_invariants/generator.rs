@@ -74,7 +74,7 @@ impl Generator {
 
         let nodes = json!({
             "broker.session.timeout.ms": 1200, "broker.heartbeat.interval.ms": 400,
-            "replica.lag.time.max.ms": 1200, "replica.socket.timeout.ms": 2000, "replica.fetch.backoff.ms": 200,
+            "replica.lag.time.max.ms": 1200, "request.timeout.ms": 2000, "replica.fetch.backoff.ms": 200,
             "group.initial.rebalance.delay.ms": self.pick(&[50, 300]), "group.min.session.timeout.ms": 1000,
             "offsets.topic.num.partitions": 1,
         });

@@ -453,7 +453,7 @@ fn node_config(brokers: u32) -> Value {
     json!({
         "auto.create.topics.enable": false,
         "broker.session.timeout.ms": 1200, "broker.heartbeat.interval.ms": 400,
-        "replica.lag.time.max.ms": 1200, "replica.socket.timeout.ms": 2000, "replica.fetch.backoff.ms": 200,
+        "replica.lag.time.max.ms": 1200, "request.timeout.ms": 2000, "replica.fetch.backoff.ms": 200,
         "controller.quorum.request.timeout.ms": 1000, "unclean.leader.election.interval.ms": 500,
         "group.initial.rebalance.delay.ms": 0, "group.min.session.timeout.ms": 1000,
         "group.consumer.heartbeat.interval.ms": 500, "group.consumer.min.heartbeat.interval.ms": 500,
