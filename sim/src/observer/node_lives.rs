@@ -1,7 +1,9 @@
 //! Records what the checks of `runner::node_health` need to know of each node's past.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use broker_core::config::NodeConfig;
 use broker_core::event::Event;
 use wire::{TopicPartition, Uuid};
 use world::{NodeView, ProcEvent, ProcId, SimEventKind, SimTime};
@@ -26,10 +28,14 @@ pub(crate) struct NodeLives {
 }
 
 /// The start of one process of a node.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct NodeStart {
     proc: ProcId,
     pub at: SimTime,
+    /// `None` for a real node.
+    pub config: Option<Arc<NodeConfig>>,
+    /// The time at which the process has opened its disk and its ports.
+    pub running_at: Option<SimTime>,
     /// A broker is unfenced once it has caught up with the metadata and loaded its logs.
     pub unfenced_at: Option<SimTime>,
     /// The incarnation id with which an earlier process of a controller has registered.
@@ -50,7 +56,12 @@ pub(crate) struct NodeHalt {
 impl NodeLives {
     /// Returns the last start of a node up to a time.
     pub fn start(&self, proc: ProcId, at: SimTime) -> Option<&NodeStart> {
-        self.starts.iter().rfind(|start| start.proc == proc && start.at <= at)
+        self.starts_of(proc).rfind(|start| start.at <= at)
+    }
+
+    /// Returns the starts of a node, the earliest first.
+    pub fn starts_of(&self, proc: ProcId) -> impl DoubleEndedIterator<Item = &NodeStart> {
+        self.starts.iter().filter(move |start| start.proc == proc)
     }
 
     fn on_start(&mut self, id: i32, event: &Observed<'_>) {
@@ -59,7 +70,15 @@ impl NodeLives {
         let stale_registration = newest.and_then(|image| Some(image.controllers.get(&id)?.incarnation_id));
 
         let at = event.sim_event.at;
-        self.starts.push(NodeStart { proc: event.proc, at, unfenced_at: None, stale_registration });
+        let config = event.world.and_then(|world| world.node_config(event.proc)).cloned();
+        self.starts.push(NodeStart {
+            proc: event.proc,
+            at,
+            config,
+            running_at: None,
+            unfenced_at: None,
+            stale_registration,
+        });
     }
 
     fn on_halt(&mut self, reason: &str, event: &Observed<'_>) {
@@ -109,6 +128,11 @@ impl Subscriber for NodeLives {
         let Role::Node(id) = event.process.role else { return };
         match &event.sim_event.kind {
             SimEventKind::Proc(ProcEvent::Started { .. }) => self.on_start(id, event),
+            SimEventKind::Proc(ProcEvent::Running) => {
+                if let Some(start) = self.starts.iter_mut().rfind(|start| start.proc == event.proc) {
+                    start.running_at = Some(event.sim_event.at);
+                }
+            }
             SimEventKind::Proc(ProcEvent::Halted { reason } | ProcEvent::OpenFailed { reason }) => {
                 self.on_halt(reason, event);
             }

@@ -69,10 +69,16 @@ impl ComparedTimeline {
         seeds: impl Iterator<Item = (u64, &'a ComparedTimeline)>,
         tolerances: &Tolerances,
     ) -> Divergence {
-        let time = |found: &Divergence| found.from_seconds.unwrap_or(f64::INFINITY);
-        let all = seeds.map(|(seed, core)| self.divergence_from(seed, core, tolerances));
-        all.reduce(|best, next| if time(&next) > time(&best) { next } else { best })
-            .expect("the core has run")
+        let all = seeds.map(|(seed, core)| {
+            let found = self.divergence_from(seed, core, tolerances);
+            let seconds_since_fault = found.first_difference().map_or(f64::INFINITY, |(line, is_of_core)| {
+                line.at_seconds - if is_of_core { core.origin() } else { self.origin() }
+            });
+            (seconds_since_fault, found)
+        });
+        let (_, found) =
+            all.reduce(|best, next| if next.0 > best.0 { next } else { best }).expect("the core has run");
+        found
     }
 
     fn divergence_from(

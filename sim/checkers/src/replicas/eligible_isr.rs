@@ -66,13 +66,14 @@ impl MetadataChange {
 
 /// Returns the brokers that have joined an ISR. Kafka keeps one member in an ISR without asking whether it is fenced:
 ///
-/// 1. Only the replicas that a reassignment adds are left in the ISR.
+/// 1. The ISR is empty, or has only the replicas that a reassignment adds.
 /// 2. The reassignment is cancelled, and unclean elections are enabled.
 /// 3. `PartitionReassignmentRevert` puts the first replica in their place. The partition has no leader until it is back.
 fn new_members(before: Option<&PartitionState>, after: &PartitionState) -> Vec<i32> {
     let old_isr = before.map_or(&[][..], |before| &before.isr);
-    let is_isr_removed = !old_isr.is_empty() && old_isr.iter().all(|id| !after.replicas.contains(id));
-    if is_isr_removed && after.leader < 0 {
+    let is_removed = |id: &i32| !after.replicas.contains(id);
+    let is_cancelled = before.is_some_and(|before| before.replicas.iter().any(is_removed));
+    if is_cancelled && old_isr.iter().all(is_removed) && after.leader < 0 {
         return Vec::new();
     }
     after.isr.iter().copied().filter(|id| !old_isr.contains(id)).collect()
@@ -178,9 +179,15 @@ mod tests {
     #[test]
     fn a_cancelled_reassignment_may_leave_a_fenced_broker_in_the_isr() {
         let reverted = image(-1, &[FENCED]);
-        let before = PartitionState { leader: 4, isr: vec![4], ..*state(&reverted) };
-        let (before, reason) = (Some(Box::new(before)), ChangeReason::Reassignment);
-        let event = Event::PartitionChanged { partition: tp(), before, after: state(&reverted), reason };
-        assert!(!fires(&event, &reverted));
+        for (replicas, isr, expected) in [
+            (vec![1, 2, 3, 4], vec![4], false),
+            (vec![1, 2, 3, 4], vec![], false),
+            (vec![1, 2, 3], vec![], true),
+        ] {
+            let before = Some(Box::new(PartitionState { replicas, isr, ..*state(&reverted) }));
+            let reason = ChangeReason::Reassignment;
+            let event = Event::PartitionChanged { partition: tp(), before, after: state(&reverted), reason };
+            assert_eq!(fires(&event, &reverted), expected, "{event:?}");
+        }
     }
 }

@@ -107,7 +107,7 @@ impl Fault {
         Fault { how, proc, from, until: None, delay, step, ended_by: None }
     }
 
-    pub(crate) fn ends_process(&self) -> bool {
+    pub fn ends_process(&self) -> bool {
         matches!(self.how, How::Killed | How::Stopped | How::PowerLost | How::Failed | How::Exited)
     }
 

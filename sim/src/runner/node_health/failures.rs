@@ -9,6 +9,7 @@ use world::program::node::NodeFailure;
 use world::{FaultKind, ProcId, SimTime, World};
 
 use super::on_node;
+use crate::observer::node_lives::NodeStart;
 use crate::runner::ScenarioRunner;
 
 /// The time after a fault in which a request can still fail: the default of `request.timeout.ms`.
@@ -24,6 +25,8 @@ pub(super) struct Incident {
     /// The start of the process that has failed.
     pub started_at: SimTime,
     pub is_starting: bool,
+    /// The last earlier start that has succeeded, or zero.
+    good_start_at: SimTime,
 }
 
 impl ScenarioRunner {
@@ -69,8 +72,14 @@ impl ScenarioRunner {
             return true;
         }
 
-        // A node that cannot start halts again after each restart.
+        // A broker that an operator has unregistered does not register again while it runs.
         let Some(proc) = world.proc(&node.name) else { return true };
+        if world.node_view(proc).is_some_and(|it| it.is_registered() && it.image().broker(node.id).is_none())
+        {
+            return true;
+        }
+
+        // A node that cannot start halts again after each restart.
         let mut incidents = self.incidents(world, node, proc).into_iter().map(|(incident, _)| incident);
         let last_halt = incidents.rfind(|incident| incident.failure == NodeFailure::Halt);
         self.is_starting(node, proc, world.now())
@@ -92,16 +101,34 @@ impl ScenarioRunner {
 
         let incident = |(failure, at, message)| {
             let started_at = lives.start(proc, at).map_or(SimTime::ZERO, |start| start.at);
-            (Incident { failure, at, started_at, is_starting: self.is_starting(node, proc, at) }, message)
+            let good_start_at =
+                self.good_start_before(node, proc, started_at).map_or(SimTime::ZERO, |it| it.at);
+            let is_starting = self.is_starting(node, proc, at);
+            (Incident { failure, at, started_at, is_starting, good_start_at }, message)
         };
         lost_dirs.chain(logged).chain(halts).map(incident).collect()
     }
 
     fn is_starting(&self, node: &NodeDef, proc: ProcId, at: SimTime) -> bool {
-        self.observer.node_lives.start(proc, at).is_none_or(|start| match node.broker {
-            true => start.unfenced_at.is_none_or(|unfenced| at <= unfenced),
-            false => at.since(start.at) <= CONTROLLER_STARTUP,
-        })
+        let start = self.observer.node_lives.start(proc, at);
+        start.and_then(|start| end_of_startup(node, start)).is_none_or(|end| at <= end)
+    }
+
+    /// Returns the last start before a time whose process has outlived its startup.
+    fn good_start_before(&self, node: &NodeDef, proc: ProcId, time: SimTime) -> Option<&NodeStart> {
+        let is_cut_short = |start: &NodeStart, end: SimTime| {
+            let mut faults = self.observer.outages.history.faults_of(proc);
+            faults.any(|fault| fault.ends_process() && start.at < fault.from && fault.from <= end)
+        };
+        let mut earlier = self.observer.node_lives.starts_of(proc).filter(|start| start.at < time);
+        earlier.rfind(|start| end_of_startup(node, start).is_some_and(|end| !is_cut_short(start, end)))
+    }
+
+    /// Returns true if a step has given a process other settings than those with which its node last ran.
+    fn has_new_settings(&self, node: &NodeDef, proc: ProcId, incident: Incident) -> bool {
+        let own = self.observer.node_lives.start(proc, incident.at).and_then(|start| start.config.as_ref());
+        let good = self.good_start_before(node, proc, incident.started_at).and_then(|it| it.config.as_ref());
+        self.is_reconfigured(node) && own.zip(good).is_none_or(|(own, good)| own.given != good.given)
     }
 
     fn is_reconfigured(&self, node: &NodeDef) -> bool {
@@ -116,7 +143,9 @@ impl ScenarioRunner {
         }
 
         // A node may refuse the settings or the release that a step has given it.
-        if incident.is_starting && (self.is_reconfigured(node) || was_downgraded(world, proc)) {
+        if incident.is_starting
+            && (self.has_new_settings(node, proc, incident) || was_downgraded(world, proc))
+        {
             return true;
         }
 
@@ -131,12 +160,17 @@ impl ScenarioRunner {
             NodeFailure::Halt => {
                 let mut halts = self.observer.node_lives.halts.iter();
                 halts.any(|halt| (halt.proc, halt.at) == (proc, incident.at) && halt.lacked_space)
-                    // A node can notice that the quorum has lost metadata before the checkers do.
-                    || self.is_metadata_broken(world.now())
+                    // A node can notice that the quorum has lost metadata shortly before the checkers do.
+                    || self.is_metadata_broken(incident.at + AFTERMATH)
                     || self.was_kept_from_registering(world, (node, proc), incident)
             }
         }
     }
+}
+
+/// Returns `None` for a process that has not come that far.
+fn end_of_startup(node: &NodeDef, start: &NodeStart) -> Option<SimTime> {
+    if node.broker { start.unfenced_at } else { Some(start.running_at? + CONTROLLER_STARTUP) }
 }
 
 /// Returns true if a fault of a node, or of one of its links, can have caused its failure.
@@ -144,17 +178,23 @@ fn explains(fault: &Fault, incident: Incident) -> bool {
     let ended_within = |span: Nanos| fault.until.is_none_or(|until| incident.at <= until + span);
     let has_hit_process = ended_within(incident.at.since(incident.started_at));
     let is_halt = incident.failure == NodeFailure::Halt;
+    // A start that has succeeded since shows that the files do not halt the node.
+    let reads_remains =
+        |left_at: SimTime| incident.is_starting && (!is_halt || incident.good_start_at < left_at);
 
     fault.from <= incident.at
         && match fault.how {
             // A shutdown closes files and interrupts threads that are still at work.
             How::Stopped => ended_within(Nanos::ZERO),
             // Each later start reads what these have left on the disk.
-            How::PowerLost | How::NewDisk => incident.is_starting,
+            How::PowerLost | How::NewDisk => reads_remains(fault.from),
             // Damaged bytes can be read at any later time.
             How::Disk(FaultKind::BitFlip(..) | FaultKind::LyingSync) => true,
             // An IO error halts the process that gets it, or the start that finds its half-written files.
-            How::Disk(_) => fault.destroys_data() && (!is_halt || has_hit_process || incident.is_starting),
+            How::Disk(_) => {
+                fault.destroys_data()
+                    && (!is_halt || has_hit_process || fault.until.is_some_and(reads_remains))
+            }
             // A node resolves the names in its settings when it starts.
             How::Link(LinkFaultKind::Unresolved, _) if is_halt => incident.is_starting && has_hit_process,
             How::Paused | How::Link(..) | How::Intercepted(_) | How::Obstructed(..) => {
@@ -202,11 +242,15 @@ mod tests {
             (How::Killed, NodeFailure::Halt, 21, true, false),
             (How::Paused, NodeFailure::Halt, 21, false, false),
             (How::PowerLost, NodeFailure::Halt, 21, true, true),
+            (How::PowerLost, NodeFailure::Halt, 51, true, false),
             (How::Disk(FaultKind::WriteError), NodeFailure::Halt, 21, false, true),
             (How::Disk(FaultKind::WriteError), NodeFailure::Halt, 51, false, false),
         ] {
             fault.how = how;
-            let incident = Incident { failure, at: second(at), started_at: second(at - 5), is_starting };
+            // The node has started well at 0 s and at 30 s.
+            let good_start_at = second(if at < 30 { 0 } else { 30 });
+            let started_at = second(at - 5);
+            let incident = Incident { failure, at: second(at), started_at, is_starting, good_start_at };
             assert_eq!(explains(&fault, incident), expected, "{how:?}, {incident:?}");
         }
     }

@@ -195,6 +195,7 @@ impl World {
         self.flush_program_output(p);
         self.copy_all_indexes(p);
         self.forget_intercepted(p, None);
+        self.refusals.on_process_ended(p);
         self.process_generation += 1;
         let proc = &mut self.procs[p as usize];
         proc.clear(state);

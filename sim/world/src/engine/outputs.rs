@@ -157,6 +157,7 @@ impl World {
         self.procs[p as usize].inbox.retain(|item| item.conn() != Some(conn));
         self.net.close(&mut self.queue, self.now, p, conn);
         self.forget_intercepted(p, Some(conn));
+        self.refusals.on_connection_closed(p, conn);
     }
 
     #[cold]

@@ -42,6 +42,8 @@ pub struct RefusalStreak {
 #[derive(Clone, Copy, Debug)]
 struct SentRequest {
     sender: u32,
+    /// The sender's id of the connection.
+    conn: ConnId,
     receiver: u32,
     connection: u64,
     api: ApiKey,
@@ -65,6 +67,15 @@ impl Refusals {
             FOLLOWED.iter().any(|api| *api as i16 == i16::from_be_bytes([high, low]))
         };
         !self.awaited.is_empty() || frame.head().first_chunk().is_some_and(is_followed)
+    }
+
+    pub fn on_connection_closed(&mut self, p: u32, conn: ConnId) {
+        self.awaited.retain(|request| (request.sender, request.conn) != (p, conn));
+    }
+
+    pub fn on_process_ended(&mut self, p: u32) {
+        self.awaited.retain(|request| request.sender != p && request.receiver != p);
+        self.streaks.retain(|streak| streak.sender != p);
     }
 
     fn on_response(&mut self, now: SimTime, sender: u32, api: ApiKey, error: Option<ErrorCode>) {
@@ -118,7 +129,15 @@ impl World {
             let api = header.key().filter(|api| FOLLOWED.contains(api))?;
             let RequestHeader { api_version: version, correlation_id, .. } = header;
             awaited.retain(|earlier| (earlier.sender, earlier.api) != (p, api));
-            awaited.push(SentRequest { sender: p, receiver: peer, connection, api, version, correlation_id });
+            awaited.push(SentRequest {
+                sender: p,
+                conn,
+                receiver: peer,
+                connection,
+                api,
+                version,
+                correlation_id,
+            });
             return Some(());
         }
 
