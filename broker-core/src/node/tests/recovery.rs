@@ -243,8 +243,18 @@ fn with_older_copy(older: &str) -> TestCluster {
 }
 
 #[test]
-fn a_broker_with_two_logs_of_a_partition_does_not_start() {
+fn duplicate_log_in_the_assigned_directory_is_used() {
     let mut lab = with_older_copy("a/t-0");
+    start(&mut lab);
+    assert_eq!((log(&lab).log_end_offset(), names(&mut lab, "a", "-stray").len()), (9, 1));
+}
+
+#[test]
+fn duplicate_logs_in_unassigned_directories_are_rejected() {
+    let mut lab = with_older_copy("a/t-0");
+    let meta =
+        "version=1\nnode.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\n";
+    lab.disk(BROKER).put("b/meta.properties", meta);
     start(&mut lab);
     let reason = &lab.halts[0].1;
     assert!(reason.contains("both b/t-0 (log end offset 9) and a/t-0 (log end offset 3)"), "{reason}");

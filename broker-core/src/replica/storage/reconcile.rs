@@ -16,12 +16,14 @@ use crate::event::Event;
 use crate::log::{Log, LogConfig, LogError, stray_name};
 use crate::metadata::{MetadataImage, directory};
 
+const NOT_ASSIGNED: &str = "is not assigned to this broker";
+
 impl ReplicaManager {
     /// Leaves at most one log for each partition. Call it once all logs are loaded and `image` has caught up, before the
     /// first [`ReplicaManager::on_metadata`]. After an error the broker must not start.
     pub fn reconcile_logs(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) -> Result<(), String> {
         while let Some((topic, partition, _)) = self.storage.unclaimed.keys().find(|key| key.2 > 0).cloned() {
-            self.keep_assigned_copy(ctx, image, &topic, partition)?;
+            self.choose_copy(ctx, image, &topic, partition)?;
         }
         for future in core::mem::take(&mut self.storage.futures) {
             self.recover_future_log(ctx, image, &future);
@@ -49,8 +51,13 @@ impl ReplicaManager {
         topic.partitions.get(&partition)?.directory_of(self.node_id)
     }
 
-    /// Keeps the one of a partition's logs that has the id of the current topic. Like Kafka, it fails if several have.
-    fn keep_assigned_copy(
+    fn is_assigned_directory(&self, dir: usize, assigned: Option<Uuid>) -> bool {
+        assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.storage.dirs[dir].id)
+    }
+
+    /// Keeps one of several logs of a partition. Kafka refuses to start with two logs of the same topic id;
+    /// here that happens only if the metadata does not identify the one in use.
+    fn choose_copy(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -58,24 +65,42 @@ impl ReplicaManager {
         partition: i32,
     ) -> Result<(), String> {
         let all = (topic.clone(), partition, 0)..=(topic.clone(), partition, usize::MAX);
-        let (assigned, strays): (Vec<_>, Vec<_>) = (self.storage.unclaimed.range(all))
-            .partition(|(_, copy)| self.assigned_directory(image, topic, copy.topic_id, partition).is_some());
-        if let [(_, first), (_, second), ..] = assigned[..] {
-            let describe = |log: &Log| format!("{} (log end offset {})", log.dir(), log.log_end_offset());
-            return Err(format!(
-                "Duplicate log directories for {topic}-{partition} are found in both {} and {}. Remove the outdated \
-                 one and start the broker again.",
-                describe(&first.log),
-                describe(&second.log)
-            ));
-        }
-
-        let chosen = assigned.first().map(|(key, _)| key.2);
-        let strays: Vec<_> = strays.into_iter().map(|(key, _)| key.clone()).collect();
+        let assigned = |copy: &UnclaimedLog| self.assigned_directory(image, topic, copy.topic_id, partition);
+        let copies = self.storage.unclaimed.range(all);
+        let valid: Vec<_> = copies.clone().filter(|(_, copy)| assigned(copy).is_some()).collect();
+        let known: Vec<_> =
+            valid.iter().filter(|(_, copy)| self.is_assigned_directory(copy.dir, assigned(copy))).collect();
+        let chosen = match (&valid[..], &known[..]) {
+            ([], _) => None,
+            ([(key, _)], _) | (_, &[(key, _)]) => Some(key.2),
+            ([(_, first), (_, second), ..], _) => {
+                let describe = |log: &Log| format!("{} (log end offset {})", log.dir(), log.log_end_offset());
+                return Err(format!(
+                    "Duplicate log directories for {topic}-{partition} are found in both {} and {}, and the controller \
+                     does not know which one was in use. Remove the outdated one and start the broker again.",
+                    describe(&first.log),
+                    describe(&second.log)
+                ));
+            }
+        };
+        let duplicate = chosen.map(|copy| {
+            let used = &self.storage.unclaimed[&(topic.clone(), partition, copy)].log;
+            format!("is a duplicate of the assigned log {}", used.dir())
+        });
+        let unused: Vec<_> = (copies.filter(|(key, _)| Some(key.2) != chosen))
+            .map(|(key, copy)| (key.clone(), duplicate.as_deref().filter(|_| assigned(copy).is_some())))
+            .collect();
         // A failed rename takes the directory offline and removes its logs from `unclaimed`.
-        for key in strays {
-            if let Some(stray) = self.storage.unclaimed.remove(&key) {
-                self.mark_stray(ctx, topic, partition, stray);
+        for (key, reason) in unused {
+            if let Some(copy) = self.storage.unclaimed.remove(&key) {
+                copy.log.close_files(ctx.disk);
+                self.rename_to_stray(
+                    ctx,
+                    copy.dir,
+                    copy.log.dir(),
+                    (topic, partition),
+                    reason.unwrap_or(NOT_ASSIGNED),
+                );
             }
         }
         if let Some(used) =
@@ -106,8 +131,7 @@ impl ReplicaManager {
         }
         let assigned = self.assigned_directory(image, &topic, found.topic_id, partition);
         let has_moved = self.storage.unclaimed.get(&key).is_some_and(|current| current.dir == *dir);
-        let is_reported =
-            assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.directory_id(*dir));
+        let is_reported = self.is_assigned_directory(*dir, assigned);
         let source = self.storage.unclaimed.get(&key).filter(|source| source.topic_id == found.topic_id);
         if let Some(source) = source.filter(|_| !has_moved)
             && !(is_reported
@@ -175,11 +199,7 @@ impl ReplicaManager {
         partition: i32,
         unclaimed: UnclaimedLog,
     ) {
-        let reason = if unclaimed.topic_id.is_some() {
-            "is not assigned to this broker"
-        } else {
-            "has no partition.metadata"
-        };
+        let reason = if unclaimed.topic_id.is_some() { NOT_ASSIGNED } else { "has no partition.metadata" };
         unclaimed.log.close_files(ctx.disk);
         self.rename_to_stray(ctx, unclaimed.dir, unclaimed.log.dir(), (topic, partition), reason);
     }
