@@ -12,6 +12,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * Runs several of Apache Kafka's clients, each of which prints "waited NAME MILLISECONDS" for its longest wait so far.
+ * A producer also prints "failed NAME MILLISECONDS" for each message that fails.
  *
  * <p>Each argument is a client, as KEY=VALUE pairs with commas between them. The keys are Kafka's settings, "topic", and
  * for a producer "rate" and "keys". A client with a "group.id" is a consumer.
@@ -49,7 +50,13 @@ public final class TimedClients {
                 LockSupport.parkNanos(due - System.nanoTime());
             }
             var record = new ProducerRecord<>(settings.getProperty("topic"), keys > 0 ? "k" + number % keys : null, VALUE);
-            producer.send(record, (metadata, error) -> report((System.nanoTime() - due) / 1_000_000));
+            producer.send(record, (metadata, error) -> {
+                long waitedMs = (System.nanoTime() - due) / 1_000_000;
+                report(waitedMs);
+                if (error != null) {
+                    System.out.println("failed " + settings.getProperty("client.id") + " " + waitedMs);
+                }
+            });
         }
     }
 
