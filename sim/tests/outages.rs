@@ -63,6 +63,22 @@ fn outage<'a>(report: &'a RunReport, kind: OutageKind, kinds: &[&str], root: &st
 }
 
 #[test]
+fn a_long_takeover_is_traced_to_the_disk_of_the_new_leader() {
+    let report = run(json!({
+        "cluster": { "host": { "fsync": "100ms" } },
+        "topics": [{ "name": "orders", "assignment": vec![[1, 2]; 30] }],
+        "clients": { "shop": { "producer": { "rate": "20/s", "keys": 100 } } },
+        "steps": [{ "wait": "1s" }, { "stop": "broker-1" }, { "wait": "10s" }],
+    }));
+
+    let text = reports::terminal::render_outages(&report.outages);
+    let [outage] = &report.outages[..] else { panic!("not one outage:{text}") };
+    assert!(outage.causes().iter().any(|cause| cause.kind.name() == "leader_disk"), "{text}");
+    // Two syncs for each partition.
+    assert!((5.5..7.5).contains(&outage.seconds()), "{text}");
+}
+
+#[test]
 fn a_healthy_run_has_none_although_its_group_needs_time_to_start() {
     for protocol in ["classic", "consumer"] {
         let clients = billing(json!({ "instances": 2, "config": { "group.protocol": protocol } }));

@@ -31,6 +31,11 @@ impl ReplicaManager {
         self.replica_named(topic, partition).is_some_and(|p| p.flush_barrier.is_some() || !p.may_append())
     }
 
+    /// Returns true while changes of the metadata wait, because this broker takes over partitions on a slow disk.
+    pub fn is_taking_over(&self) -> bool {
+        self.backlog.is_paused()
+    }
+
     /// Returns the roles in which a replica is subject to the replication quotas.
     pub fn throttled_roles(&self, topic: &str, partition: i32) -> Throttled {
         self.replica_named(topic, partition).map(|p| p.throttled).unwrap_or_default()

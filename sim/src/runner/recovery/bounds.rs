@@ -224,8 +224,19 @@ impl<'a> LivenessBounds<'a> {
         let start = self.scenario.cluster.host.start.high.0 / 1_000_000;
         RECOVERY_MS
             + start
+            + self.takeover_ms()
             + self.quorum_ms()
             + NODE_TIMERS.iter().map(|name| self.node_setting(name)).sum::<u64>()
+    }
+
+    /// Returns the time in which one broker takes over all partitions, with two syncs for each. `RECOVERY_MS` covers
+    /// the fraction of a second.
+    fn takeover_ms(&self) -> u64 {
+        let declared: u64 = self.scenario.topics.iter().map(|topic| topic.partitions as u64).sum();
+        let internal = self.node_setting("offsets.topic.num.partitions")
+            + self.node_setting("transaction.state.log.num.partitions");
+        let sync = self.scenario.cluster.host.fsync.high.0;
+        1_000 * (sync.saturating_mul(2 * (declared + internal)) / 1_000_000_000)
     }
 
     /// Returns the time in which one thread checks all files of a node.

@@ -106,7 +106,9 @@ impl<'a> Diagnosis<'a> {
     }
 
     pub(super) fn stale_metadata(&self, broker: ProcId) -> Option<Chain> {
-        self.no_controller_for(broker).or_else(|| self.disturbed_controller_link(broker, self.aftermath()))
+        self.slow_takeover(broker)
+            .or_else(|| self.no_controller_for(broker))
+            .or_else(|| self.disturbed_controller_link(broker, self.aftermath()))
     }
 
     /// Explains a broker that still acts as the leader of a partition, although another one has been elected.

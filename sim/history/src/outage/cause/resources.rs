@@ -26,6 +26,22 @@ impl Diagnosis<'_> {
         })
     }
 
+    /// Explains a broker that applies new metadata late, because it syncs a file for each partition that it takes over.
+    pub(super) fn slow_takeover(&self, broker: ProcId) -> Option<Chain> {
+        if !self.world.node(broker)?.replicas()?.is_taking_over() {
+            return None;
+        }
+
+        let name = self.name(broker);
+        let text = format!("{name} takes over its partitions one by one, and waits for its disk each time");
+        let chain = Chain::new(CauseKind::LeaderDisk, text).about(name);
+        Some(match self.slow_disk(broker) {
+            Some(reason) => chain.because(reason),
+            None => chain
+                .setting(Setting::new("cluster.host.fsync", self.scenario.cluster.host.fsync.to_string())),
+        })
+    }
+
     /// Explains the slowest of two nodes' disks and the network between them.
     pub(super) fn slowest_part(&self, a: ProcId, b: ProcId) -> Option<Chain> {
         let write_time = |fault: Fault| match fault.how {
