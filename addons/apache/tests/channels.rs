@@ -163,7 +163,7 @@ fn document(channel: ChannelId, request: &Request, fault: Fault) -> Value {
     let mut first = selector(request.api);
     match fault {
         Fault::Drop => (first["do"], first["close"]) = (json!("drop_request"), json!(false)),
-        Fault::Freeze => first["do"] = json!({ "pause": "receiver" }),
+        Fault::Freeze => first["do"] = json!({ "pause": "receiver", "for": "2m" }),
     }
     // A frozen broker is not replaced, and a new connection to it gets no further than its first request.
     let stays_frozen =

@@ -172,18 +172,19 @@ impl Channel {
     }
 
     fn notice_timeouts(&mut self, io: &mut Io<'_>) {
+        let exceeded = Instant(io.now.0.saturating_sub(CLOCK_RESOLUTION.0));
         for index in 0..self.connections.len() {
             let (&peer, connection) = self.connections.iter_mut().nth(index).expect("none is removed");
 
             // A fetcher closes its connection after any failure.
             let deadline =
                 if self.policy.blocks { connection.next_deadline() } else { connection.peer_deadline() };
-            if deadline <= io.now {
+            if deadline <= exceeded {
                 self.disconnect(io, peer, "a request timed out");
             } else if connection.end_backoff(io.now) {
                 self.fail_unsent(io, peer, Instant::NEVER);
             } else {
-                self.fail_unsent(io, peer, io.now);
+                self.fail_unsent(io, peer, exceeded);
             }
         }
     }
@@ -225,7 +226,7 @@ impl Channel {
         let delays = self.connections.values().filter_map(|connection| connection.longest_sleep(io.now));
         let lookup = (!self.queue.is_empty()).then_some(NO_CONTROLLER_BACKOFF);
         let mut timeout = delays.chain(lookup).fold(self.policy.response_timeout, Nanos::min);
-        if self.policy.is_woken_at_timeout
+        if self.policy.blocks
             && let Some(deadline) = self.connections.values().map(Connection::next_deadline).min()
         {
             timeout = timeout.min(deadline.since(io.now));

@@ -85,8 +85,6 @@ pub(super) struct Policy {
     pub blocks: bool,
     /// True if `connections.max.idle.ms` applies.
     pub closes_idle: bool,
-    /// True if the channel wakes when a request is overdue. Other channels can notice a timeout late.
-    pub is_woken_at_timeout: bool,
 }
 
 const RECONNECT_BACKOFF: Backoff = Backoff::from_millis(50, 50);
@@ -111,7 +109,6 @@ impl Policy {
             sends_api_versions: true,
             blocks: false,
             closes_idle: true,
-            is_woken_at_timeout: false,
         };
 
         // `NodeToControllerChannelManagerImpl`.
@@ -135,16 +132,15 @@ impl Policy {
                 reconnect_backoff: Backoff::from_millis(0, 0),
                 sends_api_versions: false,
                 blocks: true,
-                is_woken_at_timeout: true,
                 ..to_broker
             },
-            // `KafkaRaftManager`. Its `RequestManager` sends another request when one is overdue.
+            // `KafkaRaftManager`. The quorum repeats a request at the very end of its timeout, which is not exceeded yet.
+            // That starts another sleep, so a silent connection is given up after twice the timeout.
             ChannelId::Quorum => Policy {
                 client_id: format!("raft-client-{node}").into(),
                 unsent_timeout: config.quorum.request_timeout,
                 response_timeout: config.quorum.request_timeout,
                 reconnect_backoff: Backoff::from_millis(50, 500),
-                is_woken_at_timeout: true,
                 ..to_broker
             },
             // `BrokerServer` and `BrokerLifecycleManager`, before and after KAFKA-19294.
