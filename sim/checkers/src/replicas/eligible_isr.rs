@@ -133,8 +133,17 @@ mod tests {
         let mut records: Vec<MetadataRecord> = replicas.iter().map(|id| broker(*id).into()).collect();
         records.push(TopicRecord { name: "t".into(), topic_id, ..TopicRecord::default() }.into());
         let isr = isr.to_vec();
-        records
-            .push(PartitionRecord { topic_id, replicas, isr, leader, ..PartitionRecord::default() }.into());
+        records.push(
+            PartitionRecord {
+                topic_id,
+                partition_id: 0,
+                replicas,
+                isr,
+                leader,
+                ..PartitionRecord::default()
+            }
+            .into(),
+        );
         MetadataImage::from_snapshot(&records, 0).unwrap()
     }
 
