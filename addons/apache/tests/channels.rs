@@ -19,7 +19,7 @@ enum Fault {
 struct Request {
     api: &'static str,
     from: &'static str,
-    /// The broker that gets the request. With `None`, the active controller does.
+    /// The node that gets the request. With `None`, the active controller does.
     to: Option<&'static str>,
     /// What the scenario needs beside a cluster with the topic `t`, as JSON pointers and values.
     parts: Vec<(&'static str, Value)>,
@@ -124,13 +124,14 @@ fn requests_of(channel: ChannelId) -> Vec<Request> {
             trigger: vec![create_topic],
             ..request("AssignReplicasToDirs", "broker-1", None)
         }],
+        // A voter could be elected, and would then register with itself, where no intercept sees it.
         ChannelId::ControllerRegistration => vec![Request {
-            parts: vec![(
-                "/cluster/controllers",
-                json!({ "101": {}, "102": {}, "103": { "start": "later" } }),
-            )],
-            trigger: vec![json!({ "start": "controller-103" })],
-            ..request("ControllerRegistration", "controller-103", None)
+            parts: vec![
+                ("/cluster/controllers", json!({ "101": {}, "102": { "voter": false, "start": "later" } })),
+                ("/cluster/config/controller.quorum.bootstrap.servers", json!("controller-101:9093")),
+            ],
+            trigger: vec![json!({ "start": "controller-102" })],
+            ..request("ControllerRegistration", "controller-102", Some("controller-101"))
         }],
         ChannelId::Verification => vec![transactions("AddPartitionsToTxn", "broker-2", "broker-1")],
         ChannelId::Markers => vec![transactions("WriteTxnMarkers", "broker-1", "broker-2")],
@@ -138,7 +139,7 @@ fn requests_of(channel: ChannelId) -> Vec<Request> {
 }
 
 /// The last steps are: the fault has acted, the next attempt has come, the release, and a wait.
-fn document(channel: ChannelId, request: &Request, fault: Fault) -> Value {
+fn document(request: &Request, fault: Fault) -> Value {
     let elects = fault == Fault::Freeze && request.to.is_none();
     // Each timeout has a length of its own, and a session outlasts them.
     let mut document = json!({
@@ -159,16 +160,15 @@ fn document(channel: ChannelId, request: &Request, fault: Fault) -> Value {
     }
 
     let selector =
-        |api: &str| json!({ "api": api, "from": request.from, "to": request.to.unwrap_or("controllers") });
-    let mut first = selector(request.api);
+        json!({ "api": request.api, "from": request.from, "to": request.to.unwrap_or("controllers") });
+    let mut first = selector.clone();
     match fault {
         Fault::Drop => (first["do"], first["close"]) = (json!("drop_request"), json!(false)),
-        Fault::Freeze => first["do"] = json!({ "pause": "receiver", "for": "2m" }),
+        Fault::Freeze if elects => first["do"] = json!({ "pause": "receiver", "for": "2m" }),
+        // Nobody replaces this peer, so it wakes just after the sender should have given up.
+        Fault::Freeze => first["do"] = json!({ "pause": "receiver", "for": "7500ms" }),
     }
-    // A frozen broker is not replaced, and a new connection to it gets no further than its first request.
-    let stays_frozen =
-        fault == Fault::Freeze && matches!(channel, ChannelId::Verification | ChannelId::Markers);
-    let mut next = selector(if stays_frozen { "ApiVersions" } else { request.api });
+    let mut next = selector;
     next["do"] = json!({ "delay": "1ms" });
 
     let mut steps = vec![json!({ "wait": "1s" })];
@@ -192,7 +192,7 @@ fn compare_row(channel: ChannelId, version: &str) {
         for (fault, word) in [(Fault::Drop, "dropped"), (Fault::Freeze, "frozen")] {
             let kind = if channel == ChannelId::Quorum { "QuorumFetch" } else { request.api };
             let name = format!("{kind}-{word}");
-            let mut document = document(channel, &request, fault);
+            let mut document = document(&request, fault);
             document["cluster"]["version"] = json!(version);
 
             let pair = Pair::load(&name, version, &document);
