@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use crate::recordings::Pair;
 
 /// How far the core's next attempt may be from Kafka's, if no election has a part in it.
-const TOLERANCE_SECONDS: f64 = 0.25;
+/// A fetch in between can wait at the leader for half a second.
+const TOLERANCE_SECONDS: f64 = 0.6;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Fault {
