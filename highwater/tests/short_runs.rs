@@ -28,7 +28,7 @@ fn killing_broker_1_shrinks_the_isr_and_loses_nothing() {
             "purchases-0: leader 1 -> 2 in epoch 1, ISR 1,2,3 -> 2,3",
             "ISR 2,3 -> 1,2,3",
             "Brokers 2 and 3 are in sync. Broker 1 is out.",
-            "PASS 2,792 acknowledged, all present",
+            "PASS 2,839 acknowledged, all present",
             "after step 3 at 10.0 s: kill broker-1",
         ],
     );

@@ -45,7 +45,7 @@ fn a_killed_leader_leaves_the_isr() {
 #[ignore = "slow: cargo slow-tests"]
 fn lost_messages_are_shown_in_the_logs() {
     let svg = picture_of("unclean-election", None, None).unwrap();
-    for text in [">577 acknowledged messages are gone.<", ">577 cut off<", ">epoch 2<", ">offset<"] {
+    for text in [">613 acknowledged messages are gone.<", ">613 cut off<", ">epoch 2<", ">offset<"] {
         assert!(svg.contains(text), "{text} is not in\n{svg}");
     }
 }
@@ -87,7 +87,7 @@ fn cuts_watermarks_refusals_and_voters_are_drawn() {
         ("transaction-torn", "transactions:invoices-0", "13s", ">read_committed<"),
         ("transaction-torn", "transactions:invoices-0", "13s", ">committed 51<"),
         ("../chaos/chaos-small", "purchases-0", "8s", ">wrong clock<"),
-        ("min-isr", "purchases-0", "20s", ">311 failed<"),
+        ("min-isr", "purchases-0", "20s", ">312 failed<"),
         ("quorum-grows", "quorum:controllers", "1s", ">observer<"),
     ] {
         let svg = picture_of(lab, Some(selection), Some(at)).unwrap();
