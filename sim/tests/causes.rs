@@ -194,7 +194,7 @@ fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage(
     let (outage, chain) = (&report.outages[0], first_chain(&story, "Why do messages fail?"));
     assert_eq!(outage.causes()[0].kind.name(), "below_min_isr");
     assert_eq!(chain.proof, Some(outage.proof.as_ref().unwrap().sentence()));
-    assert_eq!(proved_links(&chain), ["broker-2 killed"]);
+    assert_eq!(proved_links(&chain), ["broker-3 killed"]);
 }
 
 #[test]

@@ -38,7 +38,7 @@ const STORIES: &[Story] = &[
     // The leader asks for both changes.
     Story {
         changes: r#"{ "cluster": { "config": { "replica.lag.time.max.ms": 1000 } },
-            "steps": [{ "pause": 2 }, { "wait": "3s" }, { "resume": 2 }, { "wait": "1s" }] }"#,
+            "steps": [{ "wait": "1s" }, { "pause": 2 }, { "wait": "3s" }, { "resume": 2 }, { "wait": "1s" }] }"#,
         has: "IsrShrunk IsrExpanded",
         lacks: "LeaderChanged BrokerFenced BecameLeader",
     },

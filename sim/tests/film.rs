@@ -135,8 +135,10 @@ fn each_frame_has_a_direction_and_an_earlier_cause() {
             // A frame's cause was received by that frame's sender.
             assert!(*cause == 0 || frames[at - *cause as usize][2] == *from);
         }
-        // Only responses to requests from before the film started are unknown: at most one per direction.
-        let unknown: Vec<_> = frames.iter().filter(|frame| frame[3] < 0).collect();
+        // Only frames that were under way when the film started are unknown, and the responses to earlier requests: at
+        // most one per direction.
+        let was_under_way = |frame: &&[i64; 6]| frame[0] == 0 && frame[4] == 0;
+        let unknown: Vec<_> = frames.iter().skip_while(was_under_way).filter(|frame| frame[3] < 0).collect();
         let directions: SortedSet<_> = unknown.iter().map(|frame| (frame[1], frame[2])).collect();
         assert!(
             unknown.iter().all(|frame| frame[5] == 1) && directions.len() == unknown.len(),

@@ -14,6 +14,7 @@ fn orders() -> Value {
     json!({
         "cluster": { "brokers": 3, "config": {
             "broker.session.timeout.ms": 1500, "broker.heartbeat.interval.ms": 500, "replica.lag.time.max.ms": 2000,
+            "controller.socket.timeout.ms": 4000,
         } },
         "topics": [{ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": 2 } }],
         "clients": { "shop": { "producer": { "topic": "orders", "rate": "4/s", "config": { "request.timeout.ms": 4000 } } } },
