@@ -264,7 +264,8 @@ fn a_swarm_draws_clusters() {
 fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let mut scenario = json("chaos/chaos-small.json");
     scenario["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);
-    scenario["swarm"] = json!({ "/cluster/brokers": [5], "/cluster/controllers": [5] });
+    scenario["swarm"] =
+        json!({ "/cluster/brokers": [{ "4": {}, "5": {}, "6": {} }], "/cluster/controllers": [5] });
     let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
     let scenario = file.variant(None).unwrap();
     let options = RunOptions::of_seed(1);
@@ -273,8 +274,8 @@ fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let violation = &report.violations[0];
     let rows = &violation.analysis.as_ref().unwrap().rows;
     assert_eq!(rows.last().unwrap().at_seconds, violation.at_seconds);
-    // The file itself has three nodes of each role.
-    assert!(rows.iter().any(|row| row.actor.ends_with(['4', '5'])), "{rows:?}");
+    // The file itself has only the brokers 1, 2 and 3.
+    assert!(rows.iter().any(|row| row.actor.ends_with(['4', '5', '6'])), "{rows:?}");
 }
 
 #[test]

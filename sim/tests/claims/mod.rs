@@ -51,7 +51,7 @@ const POINTS: [(&str, &str, &str); 21] = [
     ("password-changes", "isr:purchases-0", "shop has failed to log in."),
     ("preferred-leaders-return", "isr:purchases-2", "But broker-3 leads no partition of purchases."),
     ("quorum-grows", "quorum:controllers", "grown from 3 to 5 voters. 3 of 5 voters run"),
-    ("retention-by-age", "group:billing", "390 messages were never processed. They were deleted"),
+    ("retention-by-age", "group:billing", "451 messages were never processed. They were deleted"),
     ("single-broker", "isr:purchases-", "Nobody is in sync. Nobody leads."),
     ("transaction-torn", "transactions:invoices-0", "in the log, undecided. copier has been dead for"),
     ("zombie-leader", "isr:purchases-0", "broker-1 still acts as the leader."),

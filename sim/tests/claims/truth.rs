@@ -1,5 +1,5 @@
 //! Decides whether a claim is true, from the nodes, the network and the report of a run that is halted at its time. Of
-//! the film, only names and the claim's own numbers are used.
+//! the film, only names, times and the claim's own numbers are used.
 
 use std::collections::BTreeMap;
 
@@ -168,11 +168,12 @@ impl Truth<'_> {
             }
             Shortened { broker, at, records, truncated, .. } => {
                 let key = (broker.clone(), local(self.name()).to_owned());
-                let before = self
-                    .past
-                    .range(..=at - BEFORE)
-                    .rev()
-                    .find_map(|(_, snapshot)| snapshot.ends.get(&key))?;
+                // The claim counts only the last removal, which can follow another one within `BEFORE`.
+                let (_, log) = self.partition()?.logs.iter().find(|(id, _)| self.broker(**id) == *broker)?;
+                let earlier = log.removals.iter().map(|removal| removal.at).filter(|time| time < at);
+                let start = earlier.fold(at - BEFORE, i64::max);
+                let before =
+                    self.past.range(..=start).rev().find_map(|(_, snapshot)| snapshot.ends.get(&key))?;
                 let after = self.past.range(*at..).find_map(|(_, snapshot)| snapshot.ends.get(&key));
                 // A log may have grown between the last snapshot and a crash.
                 after
