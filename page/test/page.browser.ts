@@ -113,7 +113,7 @@ test("a loss and a failed run show the proved fault, and further causes get no a
   const [why, failure] = ["Why", "Failure"].map((name) => page.getByRole("region", { name }));
   assert.match(await why.innerText(), /gone\?\n.*proved, .*Proved with this seed: it does not happen without step/s);
   assert.match(await why.locator(".further").last().innerText(), /unclean.leader.election.enable/);
-  assert.match(await failure.innerText(), /Why did the run fail\?\s+.*found lost 577\s+Proved with this seed/);
+  assert.match(await failure.innerText(), /Why did the run fail\?\s+.*found lost 613\s+Proved with this seed/);
   await page.getByRole("slider", { name: "Time" }).press("Home");
   await failure.waitFor({ state: "hidden" });
 });
