@@ -9,7 +9,7 @@ import { buildFilm, KILLED } from "./film.ts";
 import { mockModule } from "./module.ts";
 import { assertSavedRunRepeats, closeSimulator, digest, openSimulator } from "./simulator.ts";
 
-const FIRST_LAB = "b367cb60387e2d7cd46f588cf3a11193dc";
+const FIRST_LAB = "b3d565733fa8abd007a2dd50f18ef451d7";
 
 let browser: Browser;
 
