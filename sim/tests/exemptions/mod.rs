@@ -49,7 +49,8 @@ fn case(kind: ExemptionKind) -> Case {
         OutdatedAssignment => Shipped {
             file: "anomalies/A54",
             checker: "SingleOwnerPerGeneration",
-            near_miss: &[r#"/steps/4={"wait":"1ms"}"#, r#"/cluster/mutants=["given-before-revoked"]"#],
+            // The wait outlasts `group.consumer.assignment.interval.ms`, so the second member is assigned as it joins.
+            near_miss: &[r#"/steps/4={"wait":"2s"}"#, r#"/cluster/mutants=["given-before-revoked"]"#],
         },
         SharedTransactionEpoch => Shipped {
             file: "single-faults/held-end-txn",
