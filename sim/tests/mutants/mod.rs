@@ -8,6 +8,7 @@
 
 mod unrelated;
 
+use std::path::Path;
 use std::sync::Mutex;
 
 use account::{Verdict, ViolationReport};
@@ -141,15 +142,17 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
     assert!(shown > 0, "no bug has shown, so none could have been exempt");
 }
 
-/// In this draw, the bug shows while the former leader has restarted and is cut off from the controller.
+/// The bug shows while the leader has restarted and is cut off from the controller: first in the ISR, then in the ELR.
 #[test]
-#[ignore = "slow: cargo slow-tests"]
 fn a_restarted_leader_without_metadata_exempts_no_mutant() {
-    const SEED: u64 = 558;
-    const DRAW: u64 = 553;
+    let text = include_str!("restarted-leader.json").to_owned();
+    let file = scenario::parse(Path::new("restarted-leader.json"), text);
+    let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
+    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
 
-    let entry = entry_of("joins-below-epoch-start");
-    assert_eq!(shows_despite_unrelated_faults(entry, &ProvingRun::of(entry, SEED), DRAW), Ok(true));
+    let found: Vec<_> = report.violations.iter().map(|v| (v.name.as_str(), v.guaranteed)).collect();
+    assert_eq!(found, [("LeaderCandidateCompleteness", true)]);
+    assert_eq!(report.verdict, Verdict::Violation);
 }
 
 #[test]
