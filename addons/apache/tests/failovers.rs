@@ -77,7 +77,8 @@ fn document(seed: u64) -> Value {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn drawn_failovers_are_the_same_on_kafka() {
-    let seeds = std::env::var("FAILOVER_SEEDS").unwrap_or_else(|_| SEEDS.to_owned());
+    let seeds =
+        std::env::var_os("FAILOVER_SEEDS").map_or(SEEDS.to_owned(), |seeds| seeds.into_string().unwrap());
     let (first, last) = seeds.split_once("..").unwrap();
     let seeds = first.parse::<u64>().unwrap()..=last.parse().unwrap();
 

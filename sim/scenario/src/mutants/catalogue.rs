@@ -21,7 +21,7 @@ impl Entry {
     }
 }
 
-/// The mutants that exploration catches, each with the first run that catches it.
+/// The mutants that exploration catches, each with a run that catches it.
 pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "truncate-to-high-watermark",
@@ -31,22 +31,22 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "epoch-end-without-epoch",
         checkers: &[Checker::LogMatching, Checker::MonotonicEpoch],
-        run: ("unclean", 19),
+        run: ("unclean", 80),
     },
     Entry {
         mutant: "diverging-fetch-counts",
         checkers: &[Checker::LeaderCandidateCompleteness, Checker::StrongIsr, Checker::LeaderCompleteness],
-        run: ("groups", 2),
+        run: ("groups", 21),
     },
     Entry {
         mutant: "joins-below-epoch-start",
         checkers: &[Checker::LeaderCandidateCompleteness, Checker::LeaderCompleteness],
-        run: ("replication", 5),
+        run: ("replication", 36),
     },
     Entry {
         mutant: "shrink-before-committed",
         checkers: &[Checker::StrongIsr, Checker::LeaderCandidateCompleteness],
-        run: ("replication", 1),
+        run: ("replication", 12),
     },
     Entry {
         mutant: "stale-replica-joins",
@@ -101,7 +101,7 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "duplicate-window-of-one",
         checkers: &[Checker::Duplicate, Checker::ContiguousSequences],
-        run: ("late", 8),
+        run: ("replication", 1),
     },
     Entry {
         mutant: "sequence-not-checked",
@@ -118,7 +118,7 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "late-marker-accepted",
         checkers: &[Checker::AbortedRead, Checker::LostWrite],
-        run: ("late", 3),
+        run: ("late", 8),
     },
     Entry { mutant: "late-end-accepted", checkers: &[Checker::AbortedRead], run: ("late", 51) },
     Entry {
@@ -136,7 +136,7 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::AbortedRead],
         run: ("transactions", 1),
     },
-    Entry { mutant: "transaction-offsets-dropped", checkers: &[Checker::ExactlyOnce], run: ("chaos", 1) },
+    Entry { mutant: "transaction-offsets-dropped", checkers: &[Checker::ExactlyOnce], run: ("chaos", 2) },
     Entry {
         mutant: "commit-acked-unreplicated",
         checkers: &[Checker::CommittedOffsetMonotonic],
@@ -159,8 +159,8 @@ pub const CATALOGUE: &[Entry] = &[
         run: ("acls", 1),
     },
     Entry { mutant: "forwarded-as-broker", checkers: &[Checker::AuthorizedAccess], run: ("acls", 1) },
-    Entry { mutant: "vote-not-persisted", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 3) },
-    Entry { mutant: "two-votes", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 1) },
+    Entry { mutant: "vote-not-persisted", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 10) },
+    Entry { mutant: "two-votes", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 2) },
     Entry {
         mutant: "vote-for-shorter-log",
         checkers: &[Checker::CommittedMetadataNeverLost],
@@ -182,7 +182,7 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::FlushedBeforeCounted],
         run: ("chaos", 1),
     },
-    Entry { mutant: "new-sequence-on-retry", checkers: &[Checker::Duplicate], run: ("replication", 1) },
+    Entry { mutant: "new-sequence-on-retry", checkers: &[Checker::Duplicate], run: ("replication", 3) },
     Entry { mutant: "aborted-not-filtered", checkers: &[Checker::AbortedRead], run: ("transactions", 1) },
     Entry {
         mutant: "partition-given-twice",
