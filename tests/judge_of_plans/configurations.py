@@ -66,6 +66,9 @@ class Configuration:
         if self.flushes:
             topic["flush.messages"] = 1
         producer = {"acks": self.acks, "enable.idempotence": self.idempotence, **PRODUCER_TIMERS}
+        if not self.idempotence:
+            # Otherwise a retry can reorder messages, which no row predicts.
+            producer["max.in.flight.requests.per.connection"] = 1
 
         return {
             "cluster": {
