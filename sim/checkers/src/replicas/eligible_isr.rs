@@ -131,7 +131,7 @@ mod tests {
         let topic_id = Uuid::METADATA_TOPIC;
 
         let mut records: Vec<MetadataRecord> = replicas.iter().map(|id| broker(*id).into()).collect();
-        records.push(TopicRecord { name: "t".into(), topic_id, ..TopicRecord::default() }.into());
+        records.push(TopicRecord { name: "t".into(), topic_id }.into());
         let isr = isr.to_vec();
         records.push(
             PartitionRecord {
