@@ -233,4 +233,5 @@ rows! {
     controller_registration: ChannelId::ControllerRegistration, "4.3.1";
     verification: ChannelId::Verification, "4.3.1";
     markers: ChannelId::Markers, "4.3.1";
+    markers_of_kafka_3: ChannelId::Markers, "3.9.1";
 }
