@@ -20,7 +20,7 @@ use crate::net::{Call, CallOutcome, ChannelId, LifecycleCall};
 
 /// Maximum time that a controlled shutdown waits for the controller's approval (`KafkaBroker.shutdown`).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Nanos = Nanos::from_secs(300);
-/// How long the replicas of a starting broker wait for its registration before they start without it.
+/// The time after which the replicas of a starting broker stop waiting for its registration.
 const START_GRACE: Nanos = Nanos::from_millis(500);
 
 /// Lifecycle state of a broker (Kafka's `BrokerState`).

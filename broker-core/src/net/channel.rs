@@ -17,7 +17,7 @@ use super::connection::{Connection, PendingRequest};
 use super::outbound::Io;
 use super::{Call, CallOutcome, Peer, Received};
 
-/// How often a channel looks for the quorum's leader while it knows none.
+/// The interval at which a channel without a controller looks for the quorum's leader.
 const NO_CONTROLLER_BACKOFF: Nanos = Nanos::from_millis(100);
 /// Java compares whole milliseconds, and a timeout must be exceeded, not only reached.
 const CLOCK_RESOLUTION: Nanos = Nanos::from_millis(1);

@@ -50,7 +50,7 @@ impl ChannelId {
     ];
 }
 
-/// How a channel finds the peer of a request.
+/// The rule by which a channel chooses the peer of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
     /// The sender names the peer, and learns of every failure.
@@ -71,11 +71,11 @@ pub(super) struct Policy {
     pub route: Route,
     /// The `client.id` of the requests.
     pub client_id: Arc<str>,
-    /// How long a request waits until the connection is ready for it.
+    /// The timeout of a request that waits for a ready connection.
     pub unsent_timeout: Nanos,
-    /// How long a request that was sent waits for its response.
+    /// The timeout of a request that has been sent.
     pub response_timeout: Nanos,
-    /// How long an attempt to connect may take. It grows with each failed attempt, unless `blocks`.
+    /// The timeout of an attempt to connect. It grows with each failed attempt, unless `blocks`.
     pub setup_timeout: Backoff,
     pub reconnect_backoff: Backoff,
     /// True if a new connection begins with ApiVersions (`discoverBrokerVersions`).

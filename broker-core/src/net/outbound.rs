@@ -14,7 +14,7 @@ use crate::io::Outputs;
 
 const HAS_CHANNEL: &str = "a channel lives as long as its requests and sockets";
 
-/// What a channel needs from its node.
+/// The parts of a node that a channel borrows while it runs.
 pub(super) struct Io<'a> {
     pub now: Instant,
     pub out: &'a mut Outputs,

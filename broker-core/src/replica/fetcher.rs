@@ -208,7 +208,8 @@ impl ReplicaManager {
         }
         fetcher.in_flight = true;
         let call = Call::Fetcher(FetchCall { leader, fetcher_id: fetcher.id, kind: FetchCallKind::Records });
-        let (to, api) = (Some(Peer::Broker(leader)), (ApiKey::Fetch, fetch_codec::VERSION));
+        let to = Some(Peer::Broker(leader));
+        let api = (ApiKey::Fetch, fetch_codec::VERSION);
         ctx.net.call_with(ctx.now, ctx.out, to, api, call, |correlation_id, client_id| {
             fetch_codec::encode(correlation_id, client_id, &params, &fetcher.request_partitions, &forgotten)
         });

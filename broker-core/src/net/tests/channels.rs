@@ -58,7 +58,8 @@ impl Bench {
 
     /// Every channel carries a heartbeat here, since none looks into a request.
     fn call(&mut self, call: Call) {
-        let (now, request) = (at(self.ms), BrokerHeartbeatRequest::default());
+        let now = at(self.ms);
+        let request = BrokerHeartbeatRequest::default();
         match call {
             Call::Fetcher(_) | Call::Verify(_) => {
                 self.net.call(now, &mut self.out, Peer::Broker(2), &request, 0, call)
