@@ -192,7 +192,8 @@ test("asks for the member count of a group with several consumers", () => {
 test("a saved run records seed and digest, and remains a valid scenario", () => {
   const { file, text } = writeSavedRun(killed);
   const read = readSavedRun("week 3.json", text.replaceAll("\n", "\r\n"));
-  assert.equal(file, "kill-broker-1-homework.json");
+  assert.equal(file, "kill-broker-1-saved.json");
+  assert.equal(readSavedRun("week 3.json", text.replace("-saved", "-homework")).name, "kill-broker-1");
   assert.deepEqual([read.name, read.seed, read.digest], ["kill-broker-1", "7", killed.digest]);
   assert.deepEqual(readScenario(text), readScenario(killed.lab.text));
   const resaved = writeSavedRun({ ...killed, lab: { ...killed.lab, text } });

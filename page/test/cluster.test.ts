@@ -16,7 +16,7 @@ import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
 import { USUAL_PARTS } from "../src/cluster/parts.ts";
 import { pictureAt } from "../src/cluster/picture.ts";
 import { planOf } from "../src/cluster/plan.ts";
-import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
+import { recordLabel, shorten, shortenNumbered, withoutSharedStart } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
 import { describeResponses, unreadPanels } from "../src/panels/curve.tsx";
@@ -368,4 +368,11 @@ test("a group whose reads are not in the film has no count of unread messages", 
   const layout = { em: 16, narrow: false, compared: null } as Layout;
   const panels = [readFilm(film), readFilm(unknown)].map((run) => unreadPanels(run, run.groups[0], layout).length);
   assert.deepEqual(panels, [1, 0]);
+});
+
+test("long names of racks keep the part that differs", () => {
+  const shown = (...names: string[]) => names.map((name) => withoutSharedStart(name, names, 5));
+  assert.deepEqual(shown("eu-west-1a", "eu-west-1b", "us-east-1a"), ["…1a", "…1b", "us-east-1a"]);
+  assert.deepEqual(shown("datacenter1", "datacenter2"), ["…1", "…2"]);
+  assert.deepEqual(shown("a-north", "b-north", "c"), ["a-north", "b-north", "c"]);
 });

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import type { Log, Message, Node, Overview, Partition } from "../src/live/api.ts";
 import { clusterStateOf } from "../src/live/cluster-state.ts";
 import { changesOf, headlineOf } from "../src/live/headline.ts";
-import { lagOf, modelOf, NO_COORDINATOR, userPartitions } from "../src/live/model.ts";
+import { lagOf, lengthOf, modelOf, NO_COORDINATOR, sumIfKnown, userPartitions } from "../src/live/model.ts";
+import { INITIAL_FORM, messagesOf } from "../src/live/sender.ts";
 import { withSample } from "../src/live/series.ts";
 
 const node = (id: number, change: Partial<Node> = {}): Node => ({
@@ -47,6 +48,17 @@ test("a busy broker keeps its last log, and a dead one only the high watermark a
   assert.equal(dead.partitions.get("t-0")?.leaderLog, undefined);
   assert.deepEqual([dead.groups[0].state, lagOf(dead, dead.groups[0])], [NO_COORDINATOR, 6]);
   assert.deepEqual(modelOf(overview({}, { groups: [] }), healthy).groups, []);
+});
+
+test("the length of a topic is unknown until the page has seen its leaders", () => {
+  const dead = withoutFirst({ status: "dead" });
+  assert.equal(sumIfKnown(userPartitions(modelOf(dead, null)), lengthOf), undefined);
+  assert.equal(sumIfKnown(userPartitions(modelOf(dead, healthy)), lengthOf), 10);
+});
+
+test("a partition that was chosen for a larger topic is not sent to", () => {
+  const [message] = messagesOf({ ...INITIAL_FORM, partition: "5" }, healthy.topics[0], 1);
+  assert.equal(message.partition, 0);
 });
 
 test("the sentence names the worst thing that is true", () => {

@@ -95,6 +95,30 @@ test("the first lab has the program's digest, stays after an error, and is recog
   assert.deepEqual(problems, []);
 });
 
+test("the editor's error is in view, and its draft survives a change of the tab", async () => {
+  const { page, problems } = await openSimulator(browser);
+  const editor = page.getByRole("textbox", { name: "Scenario" });
+  const draft = '{\n  "cluster": { "brokerz": 3 }\n}';
+  for (const size of [
+    { width: 1280, height: 720 },
+    { width: 390, height: 844 },
+  ]) {
+    await page.setViewportSize(size);
+    await showTab(page, "Scenario");
+    await editor.fill(draft);
+    await button(page, "Run it").press("Enter");
+    await page.waitForFunction(() => {
+      const box = document.querySelector(".run-error")?.getBoundingClientRect();
+      return box !== undefined && box.top > -1 && box.bottom <= innerHeight;
+    });
+
+    await showTab(page, "Data");
+    await showTab(page, "Scenario");
+    assert.equal(await editor.inputValue(), draft);
+  }
+  assert.deepEqual(problems, []);
+});
+
 test("acks=all is one click: two runs stand side by side, with a sentence on their difference", async () => {
   const { page, problems } = await openSimulator(browser, "lab=acks-1-loses");
   const original = await digest(page);

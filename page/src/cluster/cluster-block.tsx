@@ -15,7 +15,7 @@ import { logEndOf, scaleOf } from "./offset-scale.ts";
 import { columnsOf, hasRacks } from "./plan.ts";
 import { Reader } from "./readers.tsx";
 import type { PartitionState } from "./state.ts";
-import { classes } from "./text.ts";
+import { classes, withoutSharedStart } from "./text.ts";
 import type { View } from "./view.ts";
 
 /** The choice of the partition that is shown as logs even if not all fit. */
@@ -26,6 +26,9 @@ export interface Focus {
   readonly isShared: boolean;
   readonly choose: (partition: string) => void;
 }
+
+/** The characters that fit beside the brokers of a rack. */
+const RACK_NAME_LENGTH = 5;
 
 export function ClusterBlock({ view, block, focus }: { view: View; block: Block; focus?: Focus }) {
   const { plan } = view;
@@ -38,6 +41,7 @@ export function ClusterBlock({ view, block, focus }: { view: View; block: Block;
   const grid = widths.grid > 0 ? gridOf(partitions, detailed, brokers, widths.grid) : undefined;
   const onFocus = focus?.isShared || grid !== undefined ? focus?.choose : undefined;
 
+  const rackNames = racks.flatMap(({ name }) => name ?? []);
   const template = [`${sizes.name}em`, ...columns.map(() => `${widths.log}em`), grid && `${widths.grid - sizes.gap}em`];
   const gridLeft = sizes.name + sizes.gap + columns.length * (widths.log + sizes.gap);
   return (
@@ -68,7 +72,8 @@ export function ClusterBlock({ view, block, focus }: { view: View; block: Block;
           {grid !== undefined && <GridDrawing {...{ grid, brokers, onFocus }} rows={nodes} compact={plan.compact} />}
           {name !== undefined && (
             <Actor view={view} name={rackTarget(name)} class="cv-rack-name" about={[]}>
-              {(nodes.length > 1 || !plan.compact) && <small>{label("picture.rack")}</small>} <b>{name}</b>
+              {(nodes.length > 1 || !plan.compact) && <small>{label("picture.rack")}</small>}{" "}
+              <b>{withoutSharedStart(name, rackNames, RACK_NAME_LENGTH)}</b>
             </Actor>
           )}
         </div>

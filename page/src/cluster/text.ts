@@ -43,6 +43,21 @@ export function shortenNumbered(name: string, limit: number): string {
   return shorten(name.slice(0, name.length - number.length), Math.max(2, limit - number.length)) + number;
 }
 
+/** Drops the start of a long name as far as another name shares it: `eu-west-1a` beside `eu-west-1b` becomes `…1a`. */
+export function withoutSharedStart(name: string, all: readonly string[], limit: number): string {
+  const others = all.filter((other) => other !== name && other.length > limit);
+  if (name.length <= limit || others.length === 0) return name;
+
+  // The name that is most alike decides, since `us-east-1a` must not keep `eu-west-1a` and `-1b` from differing.
+  let shared = 0;
+  while (shared < name.length - 1 && others.some((other) => other.startsWith(name.slice(0, shared + 1)))) shared++;
+  if (shared < limit - 1) return name;
+
+  // A whole word reads better, if the difference then still fits between two ellipses.
+  const word = name.slice(0, shared).search(/[a-z\d]*$/i);
+  return `…${name.slice(shared - word < limit - 2 ? word : shared)}`;
+}
+
 /** Returns the text in a record's cell. The value of a simulated producer, `shop-250`, says less than its key. */
 export function recordLabel({ key, value, marker }: RecordState): string {
   if (marker !== undefined) return marker === "commit" ? "✓" : "✕";

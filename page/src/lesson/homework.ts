@@ -28,7 +28,8 @@ export interface SavedRun {
 
 const NO_ANSWER = "no answer";
 
-const fileName = ({ lab }: Run) => `${lab.name}-homework.json`;
+/** The suffix keeps the download from replacing the scenario's own file. */
+const fileName = ({ lab }: Run) => `${lab.name}-saved.json`;
 const oneLine = (text: string) => text.replace(/\s+/g, " ").trim();
 
 /** Returns the command line that runs the file which `writeSavedRun` makes. */
@@ -50,9 +51,10 @@ export function writeSavedRun(run: Run): { readonly file: string; readonly text:
 /** Reads a saved run, or any scenario file. Students rename files, so the lab's name in the header comes first. */
 export function readSavedRun(file: string, text: string): SavedRun {
   const header = /^(\/\/[^\n]*\n)*/.exec(text)?.[0] ?? "";
-  const original = /^\/\/ highwater run (\S+-homework\.json) /.exec(header)?.[1] ?? file;
+  // Earlier releases gave every saved run the suffix `-homework`.
+  const original = /^\/\/ highwater run (\S+-(?:saved|homework)\.json) /.exec(header)?.[1] ?? file;
   return {
-    name: original.replace(/(-homework)?( ?\(\d+\))?\.jsonc?$/, ""),
+    name: original.replace(/(-saved|-homework)?( ?\(\d+\))?\.jsonc?$/, ""),
     text,
     seed: /--seed (\d+)/.exec(header)?.[1] ?? "7",
     isKafka: /^\/\/ highwater run .* --kafka(-home)? /.test(header),

@@ -5,8 +5,8 @@ import { shorten } from "../cluster/text.ts";
 import { formatCount } from "../run/format.ts";
 import { Cached } from "../view/cached.tsx";
 import { type Message, readMessages, type Shown } from "./api.ts";
-import { formatBytes, Head, Outcome, TopicPicker, useLoaded, versionOf } from "./controls.tsx";
-import { type LivePartition, type LiveTopic, lengthOf, sum } from "./model.ts";
+import { countOrDash, formatBytes, Head, Outcome, TopicPicker, useLoaded, versionOf } from "./controls.tsx";
+import { type LivePartition, type LiveTopic, lengthOf, sumIfKnown } from "./model.ts";
 import { SendForm } from "./send.tsx";
 import { chosenPartition, formatTimeOfDay } from "./store.ts";
 
@@ -31,7 +31,7 @@ export function Messages({ topic }: { topic: LiveTopic }) {
 
 function PartitionPicker({ topic: { partitions }, chosen }: { topic: LiveTopic; chosen?: LivePartition }) {
   const choices = [
-    { number: null, label: "All", length: sum(partitions, lengthOf) },
+    { number: null, label: "All", length: sumIfKnown(partitions, lengthOf) },
     ...partitions.map((it) => ({ number: it.partition, label: `P${it.partition}`, length: lengthOf(it) })),
   ];
   const current = chosen?.partition ?? null;
@@ -61,7 +61,7 @@ function PartitionPicker({ topic: { partitions }, chosen }: { topic: LiveTopic; 
       aria-pressed={number === current}
       onClick={() => (chosenPartition.value = number)}
     >
-      {label} <b>{formatCount(length)}</b>
+      {label} <b>{countOrDash(length)}</b>
     </button>
   ));
 }
@@ -78,7 +78,7 @@ function List({ topic, only }: { topic: LiveTopic; only?: LivePartition }) {
   const rows = all.filter(({ message: { key, value } }) => `${key?.text ?? ""}\n${value?.text ?? ""}`.includes(filter));
   const oldest = all.at(-1)?.message.offset ?? 0;
   const problem = data?.find(({ problem }) => problem !== null);
-  const isPartial = rows.length > PAGE || partitions.some((it) => lengthOf(it) > limit);
+  const isPartial = rows.length > PAGE || partitions.some((it) => (lengthOf(it) ?? 0) > limit);
   return (
     <>
       {(error || problem) && <Outcome text={error ?? `Partition ${problem?.partition}: ${problem?.problem}.`} failed />}

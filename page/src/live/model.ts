@@ -75,11 +75,19 @@ export const isUnderReplicated = ({ leader, isr, replicas }: Partition) =>
 
 export const isBelowMinIsr = ({ isr, leaderLog }: LivePartition) => isr.length < (leaderLog?.leading?.min_isr ?? 0);
 
-/** Returns the number of offsets that consumers can read. Compaction and markers make it more than the messages. */
-export const lengthOf = ({ start = 0, highWatermark = 0 }: LivePartition) => Math.max(0, highWatermark - start);
+/**
+ * Returns the number of offsets that consumers can read. Compaction and markers make it more than the messages.
+ * It is unknown until the page has seen a leader.
+ */
+export const lengthOf = ({ start = 0, highWatermark }: LivePartition) =>
+  highWatermark === undefined ? undefined : Math.max(0, highWatermark - start);
 
 export const sum = <T>(items: readonly T[], value: (item: T) => number) =>
   items.reduce((total, item) => total + value(item), 0);
+
+/** Returns undefined if any of the values is unknown. */
+export const sumIfKnown = <T>(items: readonly T[], value: (item: T) => number | undefined) =>
+  items.some((item) => value(item) === undefined) ? undefined : sum(items, (item) => value(item) ?? 0);
 
 export const userPartitions = ({ topics }: Model) =>
   topics.flatMap(({ internal, partitions }) => (internal ? [] : partitions));

@@ -2,7 +2,16 @@
 
 import { Field, Outcome } from "./controls.tsx";
 import type { LiveTopic } from "./model.ts";
-import { form, type INITIAL_FORM, keepSending, lastOutcome, ownProducer, repeating, send } from "./sender.ts";
+import {
+  form,
+  type INITIAL_FORM,
+  keepSending,
+  lastOutcome,
+  ownProducer,
+  partitionChoice,
+  repeating,
+  send,
+} from "./sender.ts";
 
 function bound(name: Exclude<keyof typeof INITIAL_FORM, "tombstone">) {
   const onInput = (event: Event) => {
@@ -64,7 +73,7 @@ function Options({ topic }: { topic: LiveTopic }) {
         </select>
       </Field>
       <Field label="Partition" size={12}>
-        <select {...bound("partition")}>
+        <select {...bound("partition")} value={partitionChoice(form.value, topic)}>
           <option value="random">by key, else random</option>
           <option value="sticky">by key, else sticky</option>
           {topic.partitions.map(({ partition }) => (

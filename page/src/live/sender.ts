@@ -27,10 +27,16 @@ export const lastOutcome = signal<{ readonly text: string; readonly failed: bool
 
 let nextNumber = 1;
 
+/** Returns the form's choice of a partition. All topics share the form, so a number may be that of another topic. */
+export function partitionChoice({ partition }: typeof INITIAL_FORM, topic: LiveTopic): string {
+  return Number(partition) >= topic.partitions.length ? INITIAL_FORM.partition : partition;
+}
+
 /** Builds the messages of a form. `{n}` stands for a number that counts from `first`. */
 export function messagesOf(given: typeof INITIAL_FORM, topic: LiveTopic, first: number): NewMessage[] {
   const led = topic.partitions.filter(({ leader }) => leader !== null);
   const candidates = led.length > 0 ? led : topic.partitions;
+  const choice = partitionChoice(given, topic);
   const headers = given.headers.split(",").flatMap((header) => {
     const [name, ...value] = header.split("=");
     return header.trim() === "" ? [] : [[name.trim(), value.join("=").trim()] as const];
@@ -39,9 +45,9 @@ export function messagesOf(given: typeof INITIAL_FORM, topic: LiveTopic, first: 
     const numbered = (text: string) => text.replaceAll("{n}", String(first + index));
     // This is what a new producer for each message would choose.
     const random = () => candidates[Math.floor(Math.random() * candidates.length)].partition;
-    const automatic = given.partition === "random" && given.key === "" ? random() : undefined;
+    const automatic = choice === "random" && given.key === "" ? random() : undefined;
     return {
-      partition: /^\d+$/.test(given.partition) ? Number(given.partition) : automatic,
+      partition: /^\d+$/.test(choice) ? Number(choice) : automatic,
       key: given.key === "" ? null : numbered(given.key),
       value: given.tombstone ? null : numbered(given.value),
       headers,

@@ -1,13 +1,12 @@
 /** The tab Topics: creates topics, lists them, and describes the partitions of one. */
 
 import { shorten } from "../cluster/text.ts";
-import { formatCount } from "../run/format.ts";
 import { Cached } from "../view/cached.tsx";
 import { showTab } from "../view/side-pane.tsx";
 import { createTopic } from "./api.ts";
 import { commandLine, lastCommand, requireController, runTool } from "./commands.ts";
 import { Confirmed, countOrDash, Field, formatBytes, Head, useAction } from "./controls.tsx";
-import { isOffline, isUnderReplicated, type LiveTopic, lengthOf, type Model, sum } from "./model.ts";
+import { isOffline, isUnderReplicated, type LiveTopic, lengthOf, type Model, sum, sumIfKnown } from "./model.ts";
 import { chooseTopic, openTopic, topic } from "./store.ts";
 
 export function Topics({ model }: { model: Model }) {
@@ -74,6 +73,7 @@ function TopicList({ topics }: { topics: readonly LiveTopic[] }) {
           .toSorted((a, b) => Number(a.internal) - Number(b.internal))
           .map(({ id, name, internal, partitions }) => {
             const [inSync, all] = [sum(partitions, (it) => it.isr.length), sum(partitions, (it) => it.replicas.length)];
+            const bytes = sumIfKnown(partitions, ({ leaderLog }) => leaderLog?.bytes);
             return (
               <tr key={id} class={internal ? "soft" : ""}>
                 <th scope="row">
@@ -89,8 +89,8 @@ function TopicList({ topics }: { topics: readonly LiveTopic[] }) {
                 <td>{partitions.length}</td>
                 <td>{partitions[0]?.replicas.length}</td>
                 <td class={inSync < all ? "bad strong" : ""}>{`${inSync}/${all}`}</td>
-                <td>{formatCount(sum(partitions, lengthOf))}</td>
-                <td>{formatBytes(sum(partitions, ({ leaderLog }) => leaderLog?.bytes ?? 0))}</td>
+                <td>{countOrDash(sumIfKnown(partitions, lengthOf))}</td>
+                <td>{bytes === undefined ? "–" : formatBytes(bytes)}</td>
               </tr>
             );
           })}

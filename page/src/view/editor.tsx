@@ -6,7 +6,6 @@ import { isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
 import { type BuiltInScenario, type Runner, titleOf } from "../runner/runner.ts";
 import { rerun, runError, runner, running } from "./rerun.ts";
-import { RunError } from "./run-error.tsx";
 import { save } from "./save.ts";
 import { OpenFile } from "./shared-run.tsx";
 import { time } from "./state.ts";
@@ -21,67 +20,91 @@ export function Editor({ run }: { run: Run }) {
   return isSession(run) ? <SessionAsRun run={run} /> : <EditorForm key={run.digest} run={run} simulator={simulator} />;
 }
 
-type Field = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
+/** The fields of the form. */
+interface Draft {
+  readonly name: string;
+  readonly seed: string;
+  readonly set: string;
+  readonly text: string;
+}
+
+/** The edits that have not run yet. They are kept here, because the form exists only while its tab is open. */
+const drafts = new WeakMap<Run, Draft>();
+
+function draftOf(run: Run): Draft {
+  const { name, seed, settings, text } = run.lab;
+  return drafts.get(run) ?? { name, seed, set: settings.join("\n"), text };
+}
 
 function EditorForm({ run, simulator }: { run: Run; simulator: Runner }) {
-  const form = useRef<HTMLFormElement>(null);
-  const field = (name: string) => form.current?.elements.namedItem(name) as Field;
+  const textArea = useRef<HTMLTextAreaElement>(null);
+  const [, redraw] = useState<Draft>();
+  const draft = draftOf(run);
   useEffect(() => {
     simulator.scenarios().then((all) => (scenarios.value = all));
   }, [simulator]);
+
+  const edit = (change: Partial<Draft>) => {
+    const edited = { ...draftOf(run), ...change };
+    drafts.set(run, edited);
+    redraw(edited);
+  };
+  const bound = (name: keyof Draft) => ({
+    name,
+    value: draft[name],
+    onInput: (event: Event) => edit({ [name]: (event.currentTarget as HTMLInputElement).value }),
+  });
+
   const start = async (event: Event) => {
     event.preventDefault();
-    const set = field("set")
-      .value.split("\n")
-      .map((line) => line.trim());
-    const text = field("text").value;
-    await rerun(simulator, {
-      name: field("lab").value,
-      text,
-      seed: field("seed").value,
-      set: set.filter((line) => line !== ""),
-      ...(field("lab").value === run.lab.name && run.lab.variant !== null ? { variant: run.lab.variant } : {}),
+    const lines = draft.set.split("\n").map((line) => line.trim());
+    const result = await rerun(simulator, {
+      ...draft,
+      set: lines.filter((line) => line !== ""),
+      ...(draft.name === run.lab.name && run.lab.variant !== null ? { variant: run.lab.variant } : {}),
     });
-    moveCursorToError(field("text") as HTMLTextAreaElement);
+    if (result !== null) drafts.delete(run);
+    else if (textArea.current !== null) moveCursorToError(textArea.current);
   };
+
   return (
-    <form class="editor" ref={form} onSubmit={start}>
-      <LabSelect run={run} choose={({ text }) => (field("text").value = text)} />
+    <form class="editor" onSubmit={start}>
+      <LabSelect run={run} chosen={draft.name} choose={({ name, text }) => edit({ name, text })} />
       <label>
         Seed
-        <input name="seed" inputMode="numeric" pattern="[0-9]+" required defaultValue={run.lab.seed} />
+        <input {...bound("seed")} inputMode="numeric" pattern="[0-9]+" required />
       </label>
       <label class="wide">
         <span>
           Other values, one a line, such as <code>/topics/0/config/min.insync.replicas=3</code>
         </span>
-        <textarea name="set" rows={2} spellcheck={false} defaultValue={run.lab.settings.join("\n")} />
+        <textarea {...bound("set")} rows={2} spellcheck={false} />
       </label>
       <label class="wide">
         Scenario
-        <textarea name="text" rows={16} spellcheck={false} defaultValue={run.lab.text} />
+        <textarea {...bound("text")} ref={textArea} rows={16} spellcheck={false} />
       </label>
-      <FaultForm run={run} add={(step) => (field("text").value = insertStep(field("text").value, stepAt(run), step))} />
+      <FaultForm run={run} add={(step) => edit({ text: insertStep(draft.text, stepAt(run), step) })} />
       <div class="wide actions">
         <button type="submit" class="main" disabled={running.value}>
           {running.value ? "It runs …" : "Run it"}
         </button>
-        <button
-          type="button"
-          onClick={() => save(`${field("lab").value}.json`, "application/json", field("text").value)}
-        >
+        <button type="button" onClick={() => save(`${draft.name}.json`, "application/json", draft.text)}>
           Save the scenario
         </button>
         <OpenFile />
-      </div>
-      <div class="wide">
-        <RunError />
       </div>
     </form>
   );
 }
 
-function LabSelect({ run, choose }: { run: Run; choose: (scenario: BuiltInScenario) => void }) {
+interface LabSelectProps {
+  readonly run: Run;
+  readonly chosen: string;
+  choose(scenario: Pick<Draft, "name" | "text">): void;
+}
+
+function LabSelect({ run, chosen, choose }: LabSelectProps) {
   const all = scenarios.value;
   const folders = [...new Set(all.map(({ folder }) => folder))];
   return (
@@ -89,11 +112,8 @@ function LabSelect({ run, choose }: { run: Run; choose: (scenario: BuiltInScenar
       Lab
       <select
         name="lab"
-        value={run.lab.name}
-        onChange={(event) => {
-          const chosen = all.find(({ name }) => name === event.currentTarget.value);
-          if (chosen !== undefined) choose(chosen);
-        }}
+        value={chosen}
+        onChange={(event) => choose(all.find(({ name }) => name === event.currentTarget.value) ?? run.lab)}
       >
         {!all.some(({ name }) => name === run.lab.name) && <option value={run.lab.name}>{run.lab.title}</option>}
         {folders.map((folder) => (

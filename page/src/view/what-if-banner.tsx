@@ -10,7 +10,6 @@ import { describeDifference } from "../scenario/comparison.ts";
 import { scenarioOf } from "../scenario/scenario.ts";
 import { runner, running, takeBack } from "./rerun.ts";
 import { RunError } from "./run-error.tsx";
-import { openTab } from "./side-pane.tsx";
 import { divergence, goTo, previousRun } from "./state.ts";
 
 export function WhatIfBanner({ run }: { run: Run }) {
@@ -29,8 +28,7 @@ export function WhatIfBanner({ run }: { run: Run }) {
           </button>
         </p>
       )}
-      {/* The editor shows the error beside its text. */}
-      {openTab.value !== "scenario" && <RunError />}
+      <RunError />
       {!isSession(run) && !running.value && <Changes run={run} />}
     </>
   );
