@@ -71,12 +71,6 @@ impl RunOutput {
         answer::of_run(scenario, outcome, verbosity)
     }
 
-    /// Returns the number of outages whose remedies may be printed.
-    pub fn remedies_shown(&self, report: &RunReport, answer: Option<&Answer>) -> usize {
-        let shown = |opening: &Opening| opening.outages_shown(report, answer);
-        self.printed.as_ref().map_or(account::outage::MAX_SHOWN, shown)
-    }
-
     /// Prints the report, or what is left of it.
     pub fn finish(&self, report: &RunReport, answer: Option<&Answer>) {
         match (self.form, &self.printed) {

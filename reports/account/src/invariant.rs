@@ -19,6 +19,8 @@ pub struct InvariantReport {
     pub condition: String,
     /// The line in the scenario file; 0 for a closure.
     pub line: usize,
+    /// Set if it bounds what a client or a group suffers.
+    pub watched: Option<Watched>,
     pub outcome: InvariantOutcome,
     /// True if `finally.violations` requires that it breaks.
     pub must_break: bool,
@@ -30,6 +32,15 @@ pub struct InvariantReport {
     /// The time without a measurement, after the first measurement.
     pub unmeasured_seconds: f64,
     pub unmeasured_reason: Option<String>,
+}
+
+/// The kind of event that can break an invariant. Its subject is a client's name, or a text such as `group billing`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Watched {
+    /// The violations of a checker, as `lost` counts those of `lost-write`.
+    Harm { checker: &'static str, subject: String },
+    /// An outage, which shows in a wait, a latency, a rate, a lag or a count of errors.
+    Service(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

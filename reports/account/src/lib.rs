@@ -10,6 +10,7 @@ mod cause;
 mod check;
 pub mod condense;
 pub mod coverage;
+mod finding;
 mod invariant;
 pub mod ledger;
 pub mod logged_errors;
@@ -36,9 +37,10 @@ use std::collections::BTreeMap;
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CauseKind, CausingStep, Setting};
 pub use check::{Check, Remark, UNFINISHED};
+pub use finding::{Finding, Fix, OUTAGE, Severity};
 pub use invariant::{
     Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
-    Side, invariant_title,
+    Side, Watched, invariant_title,
 };
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
@@ -59,10 +61,12 @@ pub use what_if::{ComparedRow, FinalCheck, SideBySide, WhatIfReport};
 pub const CHECKER: &str = "checker";
 
 /// The complete result of a run.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Default)]
 pub struct RunReport {
     /// The scenario's file name without `.json`.
     pub scenario: String,
+    /// The path of that file, if the user has named one.
+    pub file: Option<String>,
     pub variant: Option<String>,
     pub title: String,
     /// The question that the scenario answers.
@@ -192,6 +196,10 @@ pub struct CommandOutput {
 pub struct ViolationReport {
     /// Name of the checker.
     pub name: String,
+    /// The violation in plain words, as a clause.
+    pub claim: String,
+    /// True if `finally.violations` requires it, or another violation of the same event.
+    pub is_expected: bool,
     /// True if the configuration guarantees that this cannot happen.
     pub guaranteed: bool,
     /// The exemption, if the guarantee does not apply.
@@ -213,9 +221,25 @@ pub struct ViolationReport {
     pub proof: Option<Proof>,
 }
 
+impl ViolationReport {
+    /// The predicate of a violation that fails a run because nothing allows it.
+    pub const BROKEN_GUARANTEE: &str = "violates a guarantee of this configuration";
+
+    /// Says whether Kafka rules the violation out, and otherwise why not.
+    pub fn guarantee(&self) -> String {
+        match (&self.reason, self.guaranteed) {
+            (_, true) => "guarantee broken".to_owned(),
+            (Some(reason), false) => format!("not guaranteed: {reason}"),
+            (None, false) => "not guaranteed".to_owned(),
+        }
+    }
+}
+
 /// The explanation of a violation.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ExplanationReport {
+    /// What happened, in one or two sentences.
+    pub summary: String,
     /// The key events in chronological order.
     pub rows: Vec<KeyEventRow>,
     /// A change that would have prevented the violation.

@@ -19,8 +19,8 @@ const EFFECTS_OF_LOSS: [&str; 7] = [
 pub struct Related<'a> {
     /// One for each subject; never empty.
     pub findings: Vec<&'a ViolationReport>,
-    /// The other checkers that report the same event.
-    pub other_checkers: Vec<&'a str>,
+    /// Those, and the findings of the other checkers that report the same event.
+    pub members: Vec<&'a ViolationReport>,
 }
 
 impl ViolationReport {
@@ -53,16 +53,14 @@ pub fn grouped(report: &RunReport) -> Vec<Related<'_>> {
         let known =
             groups.iter().position(|group| !stands_alone && has_same_cause(group.findings[0], primary));
         let index = known.unwrap_or_else(|| {
-            groups.push(Related { findings: Vec::new(), other_checkers: Vec::new() });
+            groups.push(Related { findings: Vec::new(), members: Vec::new() });
             groups.len() - 1
         });
         let group = &mut groups[index];
         if !group.findings.iter().any(|known| std::ptr::eq(*known, primary)) {
             group.findings.push(primary);
         }
-        if finding.name != primary.name && !group.other_checkers.contains(&finding.name.as_str()) {
-            group.other_checkers.push(&finding.name);
-        }
+        group.members.push(finding);
     }
     groups.sort_by_key(|group| !group.findings[0].guaranteed);
     groups

@@ -4,21 +4,27 @@
 //! A failure that ends a run names the verdict, whatever else was found until then. So all failed checks of such a run
 //! have that verdict.
 
+use std::collections::BTreeSet;
+
 use crate::{
-    Check, INVARIANT, InvariantKind, InvariantReport, InvariantStatus, Mismatch, Problem, ProblemKind,
-    ProgramWarning, Remark, RunReport, StepReport, Verdict, ViolationReport, outage,
+    Check, Finding, InvariantKind, InvariantReport, InvariantStatus, Mismatch, Problem, ProblemKind,
+    ProgramWarning, Remark, RunReport, Severity, StepReport, Verdict,
 };
 
 const ENDED_EARLY: &str = "the run ended before its last step";
 
 impl RunReport {
     pub fn checks(&self) -> Vec<Check> {
-        let steps = self.steps.iter().enumerate().filter_map(|(index, step)| step_check(self, index, step));
-        let mut checks = Vec::from_iter(steps);
-        checks.push(checkers_check(self));
-        checks.extend(self.unsettled.problems.iter().filter_map(|problem| own_check(self, problem)));
-        checks.extend(end_check(self));
-        checks.extend(self.invariants.iter().map(|invariant| invariant_check(self, invariant)));
+        // Only a problem needs them, and most runs of a sweep have none.
+        let findings = if self.unsettled.problems.is_empty() { Vec::new() } else { self.findings() };
+
+        let steps = self.steps.iter().enumerate();
+        let mut checks =
+            Vec::from_iter(steps.filter_map(|(index, step)| step_check(self, index, step, &findings)));
+        checks.push(checkers_check(self, &findings));
+        checks.extend(findings.iter().filter_map(|finding| own_check(self, finding)));
+        checks.extend(end_check(self, &findings));
+        checks.extend(self.invariants.iter().map(|invariant| invariant_check(self, invariant, &findings)));
 
         for (name, program) in &self.programs {
             checks.extend(program.warnings.iter().map(|it| warning_check(name, it, &self.reproduce)));
@@ -40,24 +46,26 @@ impl RunReport {
         self.reason = reason.filter(|reason| !reason.is_empty()).cloned();
     }
 
-    /// Returns the line at which a failed run is reported: that of the failed invariant or step, or of the last step before
-    /// the first violation.
+    /// Returns the line at which a failed run is reported.
     pub fn failure_line(&self) -> usize {
-        if let Some(invariant) = self.deciding_invariant() {
-            return invariant.line.max(1);
-        }
+        let first = self.findings().into_iter().find(|finding| finding.severity <= Severity::Undecided);
+        self.line_of(first.as_ref())
+    }
 
-        let failed = self.steps.iter().find(|s| s.fails_run());
-        let violation = self.violations.iter().find(|v| v.guaranteed).or(self.violations.first());
-        let line = match (failed, violation) {
-            (Some(step), _) => step.line,
-            (None, Some(violation)) => match self.invariant_of(violation) {
-                Some(invariant) => invariant.line,
-                None => line_at(self, violation.at_seconds),
-            },
-            (None, None) => self.steps.iter().rfind(|s| s.held.is_some()).map_or(1, |s| s.line),
-        };
-        line.max(1)
+    /// A finding without a line is reported at the last step that ran.
+    fn line_of(&self, finding: Option<&Finding>) -> usize {
+        finding.and_then(|finding| finding.line).or_else(|| self.line_at(f64::INFINITY)).unwrap_or(1)
+    }
+
+    fn remark(&self, finding: &Finding) -> Remark {
+        let broken_tool = [Verdict::Crash, Verdict::Nondeterministic].map(Verdict::name);
+        Remark {
+            error: broken_tool.contains(&finding.rule.as_str()),
+            line: self.line_of(Some(finding)),
+            detail: finding.details(),
+            reproduce: self.reproduce.clone(),
+            ..Remark::new(&finding.rule, &finding.claim)
+        }
     }
 
     /// Returns the verdict of the failure or of the ^C that has ended the run.
@@ -79,11 +87,6 @@ impl RunReport {
     }
 }
 
-fn line_at(report: &RunReport, seconds: f64) -> usize {
-    let started = report.steps.iter().rfind(|s| s.held.is_some() && s.at_seconds <= seconds);
-    started.map_or(1, |step| step.line.max(1))
-}
-
 pub fn warning_check(program: &str, warning: &ProgramWarning, reproduce: &str) -> Check {
     let name = format!("warning about {program}: {}", warning.name);
     let remark = Remark {
@@ -94,7 +97,7 @@ pub fn warning_check(program: &str, warning: &ProgramWarning, reproduce: &str) -
     Check::warned(name, remark)
 }
 
-fn step_check(report: &RunReport, index: usize, step: &StepReport) -> Option<Check> {
+fn step_check(report: &RunReport, index: usize, step: &StepReport, findings: &[Finding]) -> Option<Check> {
     if !step.verb.is_check() && step.held != Some(false) {
         return None;
     }
@@ -110,43 +113,36 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport) -> Option<Che
         }
         None => Check::unfinished(name, Verdict::Undecided, "an earlier step failed"),
         Some(false) => {
-            let remark = Remark {
-                line: step.line.max(1),
-                detail: report.with_explanation(&step.detail),
-                reproduce: report.reproduce.clone(),
-                ..Remark::new(
-                    Verdict::Expectation.name(),
-                    format!("step {} does not hold: {text}", step.index),
-                )
+            // A what-if goes on after a step that does not hold, and only the first one is a finding.
+            let is_first = report.steps.iter().position(StepReport::fails_run) == Some(index);
+            let is_own = |it: &&Finding| {
+                matches!(problem_kind(report, it), Some(ProblemKind::End(Verdict::Expectation)))
+            };
+            let remark = match findings.iter().find(is_own).filter(|_| is_first) {
+                Some(finding) => report.remark(finding),
+                None => Remark {
+                    line: step.line.max(1),
+                    reproduce: report.reproduce.clone(),
+                    ..Remark::new(Verdict::Expectation.name(), &step.detail)
+                },
             };
             report.failed(&name, Verdict::Expectation, vec![remark])
         }
     })
 }
 
-fn invariant_check(report: &RunReport, invariant: &InvariantReport) -> Check {
+fn invariant_check(report: &RunReport, invariant: &InvariantReport, findings: &[Finding]) -> Check {
     let name = crate::invariant_title(&invariant.name, 0);
-    let failed = |verdict: Verdict, rule: &str, problem: &str| {
-        let causes = report.invariant_causes(invariant);
-        let mut detail = invariant.statement();
-        if !causes.is_empty() {
-            detail += &format!("\nWhy: {}.", outage::because(&causes));
-        }
-        let remark = Remark {
-            line: invariant.line.max(1),
-            detail,
-            reproduce: report.reproduce.clone(),
-            ..Remark::new(rule, format!("{name} {problem}"))
-        };
-        report.failed(&name, verdict, vec![remark])
+    let is_own = |index: &usize| report.violations[*index].invariant() == Some(&invariant.name);
+    let is_forbidden = report.unsettled.problems.iter().filter_map(unexpected).any(|index| is_own(&index));
+    let is_unmeasured = |finding: &Finding| matches!(problem_kind(report, finding), Some(ProblemKind::UnmeasuredInvariant(index)) if report.invariants[*index] == *invariant);
+    let failed = |verdict: Verdict| {
+        let own = findings.iter().filter(|it| it.violations.iter().any(is_own) || is_unmeasured(it));
+        report.failed(&name, verdict, own.map(|finding| report.remark(finding)).collect())
     };
-    let is_forbidden =
-        |problem| unexpected(report, problem).is_some_and(|found| found.invariant() == Some(&invariant.name));
 
     match invariant.status() {
-        _ if report.unsettled.problems.iter().any(is_forbidden) => {
-            failed(Verdict::Violation, INVARIANT, "is broken")
-        }
+        _ if is_forbidden => failed(Verdict::Violation),
         InvariantStatus::Broken if invariant.must_break => Check::held(name),
         InvariantStatus::Broken => Check::excused(name, "the scenario lets it break"),
         InvariantStatus::Reached => Check::held(name),
@@ -154,29 +150,31 @@ fn invariant_check(report: &RunReport, invariant: &InvariantReport) -> Check {
         InvariantStatus::Held => Check::held(name),
         // Another run of a sweep may reach it.
         _ if invariant.kind == InvariantKind::Sometimes => Check::excused(name, "this run did not reach it"),
-        InvariantStatus::NeverMeasured => {
-            failed(Verdict::Expectation, Verdict::Expectation.name(), "was never measured")
-        }
+        InvariantStatus::NeverMeasured => failed(Verdict::Expectation),
         _ => Check::undecided(name, invariant.line, invariant.statement()),
     }
 }
 
-/// Returns the violation that a problem is about.
-fn unexpected<'a>(report: &'a RunReport, problem: &Problem) -> Option<&'a ViolationReport> {
+/// Returns the index of the violation that a problem is about.
+fn unexpected(problem: &Problem) -> Option<usize> {
     let ProblemKind::Mismatch(Mismatch::Unexpected(index)) = problem.kind else { return None };
-    Some(&report.violations[index])
+    Some(index)
 }
 
-fn checkers_check(report: &RunReport) -> Check {
+fn problem_kind<'a>(report: &'a RunReport, finding: &Finding) -> Option<&'a ProblemKind> {
+    Some(&report.unsettled.problems[finding.problem?].kind)
+}
+
+fn checkers_check(report: &RunReport, findings: &[Finding]) -> Check {
     const NAME: &str = "checkers";
-    let remark = |problem: &Problem| match unexpected(report, problem) {
-        Some(found) if report.invariant_of(found).is_some() => None,
-        Some(found) => Some(violation_remark(report, found, &problem.reason)),
-        None => Some(problem_remark(report, Verdict::Violation, problem)),
+    let forbidden = report.unsettled.problems.iter().filter_map(unexpected);
+    let of_checkers =
+        BTreeSet::from_iter(forbidden.filter(|it| report.invariant_of(&report.violations[*it]).is_none()));
+    let is_own = |finding: &&Finding| {
+        matches!(problem_kind(report, finding), Some(ProblemKind::Mismatch(_)))
+            || finding.violations.iter().any(|index| of_checkers.contains(index))
     };
-    let problems = report.unsettled.problems.iter();
-    let mismatches = problems.filter(|problem| matches!(problem.kind, ProblemKind::Mismatch(_)));
-    let remarks = Vec::from_iter(mismatches.filter_map(remark));
+    let remarks = Vec::from_iter(findings.iter().filter(is_own).map(|finding| report.remark(finding)));
 
     let check = if !remarks.is_empty() {
         report.failed(NAME, Verdict::Violation, remarks)
@@ -189,63 +187,31 @@ fn checkers_check(report: &RunReport) -> Check {
 }
 
 /// Returns the check of a problem that is not about a step, a checker or an invariant.
-fn own_check(report: &RunReport, problem: &Problem) -> Option<Check> {
-    let remarks = |verdict| vec![problem_remark(report, verdict, problem)];
-    match problem.kind {
+fn own_check(report: &RunReport, finding: &Finding) -> Option<Check> {
+    let remarks = || vec![report.remark(finding)];
+    match problem_kind(report, finding)? {
         ProblemKind::IdleClients => {
-            let verdict = Verdict::Expectation;
-            Some(report.failed("each client made progress", verdict, remarks(verdict)))
+            Some(report.failed("each client made progress", Verdict::Expectation, remarks()))
         }
         ProblemKind::UncheckedMessages => {
-            let verdict = Verdict::Undecided;
-            Some(Check::new("each acknowledged message was checked", verdict, remarks(verdict)))
+            Some(Check::new("each acknowledged message was checked", Verdict::Undecided, remarks()))
         }
         ProblemKind::End(_) | ProblemKind::Mismatch(_) | ProblemKind::UnmeasuredInvariant(_) => None,
     }
 }
 
 /// Returns the check for the failure that ended the run, unless a failed step's check reports it.
-fn end_check(report: &RunReport) -> Option<Check> {
+fn end_check(report: &RunReport, findings: &[Finding]) -> Option<Check> {
     const NAME: &str = "the end";
     let Some(verdict) = report.ending() else { return Some(Check::held(NAME)) };
 
     // Only a second run shows nondeterminism, so no step reports it.
-    let is_told = verdict != Verdict::Nondeterministic && report.steps.iter().any(StepReport::fails_run);
-    let remark = || problem_remark(report, verdict, &report.unsettled.problems[0]);
-    (!is_told).then(|| Check::new(NAME, verdict, vec![remark()]))
-}
-
-fn violation_remark(report: &RunReport, finding: &ViolationReport, reason: &str) -> Remark {
-    let qualifier = match (&finding.reason, finding.guaranteed) {
-        (_, true) => ", a guarantee of this configuration".to_owned(),
-        (Some(reason), _) => format!(" ({reason})"),
-        (None, _) => String::new(),
-    };
-    // If Kafka allows a finding, only the reason says why it fails the run.
-    let explanation = &finding.explanation;
-    let detail = if finding.guaranteed { explanation.clone() } else { format!("{reason}\n{explanation}") };
-
-    Remark {
-        rule: finding.name.clone(),
-        error: false,
-        file: None,
-        line: line_at(report, finding.at_seconds),
-        message: format!("{} on {}{qualifier}", finding.name, finding.subject),
-        detail,
-        reproduce: report.reproduce.clone(),
+    if verdict != Verdict::Nondeterministic && report.steps.iter().any(StepReport::fails_run) {
+        return None;
     }
-}
 
-fn problem_remark(report: &RunReport, verdict: Verdict, problem: &Problem) -> Remark {
-    let Problem { kind, reason } = problem;
-    let rule = verdict.name();
-    let is_deciding = report.deciding_problem() == Some(kind);
-
-    Remark {
-        error: matches!(verdict, Verdict::Crash | Verdict::Nondeterministic),
-        line: report.failure_line(),
-        detail: if is_deciding { report.with_explanation(reason) } else { reason.clone() },
-        reproduce: report.reproduce.clone(),
-        ..Remark::new(rule, format!("{rule}: {}", reason.lines().next().unwrap_or_default()))
-    }
+    // ^C is no finding.
+    let finding = findings.iter().find(|finding| finding.problem == Some(0));
+    let remark = finding.map_or_else(|| Remark::new(verdict.name(), verdict.name()), |it| report.remark(it));
+    Some(Check::new(NAME, verdict, vec![remark]))
 }

@@ -32,10 +32,9 @@ impl RunReport {
         }
     }
 
-    /// Returns the description of a failure, followed by a line for its chain and a line for the advice.
+    /// Returns the description of a failure, followed by a line for the state behind it and a line for the advice.
     pub fn with_explanation(&self, failure: &str) -> String {
-        let causes = self.failure_causes();
-        let why = (!causes.is_empty()).then(|| format!("Why: {}.", outage::because(&causes)));
+        let why = outage::observed(&self.failure_causes()).map(|state| format!("Why: {state}"));
 
         let lines = [Some(failure), why.as_deref(), self.unsettled.advice.as_deref()];
         lines.into_iter().flatten().collect::<Vec<_>>().join("\n")

@@ -1,7 +1,7 @@
 //! The one verdict of every command, and its exit code.
 
 /// The outcome of a check, a run or a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Verdict {
     /// Everything was checked, and has held or has failed as the user declared.
@@ -17,6 +17,7 @@ pub enum Verdict {
     /// A node stopped on an assertion.
     Crash,
     /// Nothing has failed, but something that was asked for was not checked.
+    #[default]
     Undecided,
     /// The user stopped the run with ^C.
     Interrupted,

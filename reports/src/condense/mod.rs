@@ -4,12 +4,12 @@
 
 mod timeline;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 pub(crate) use timeline::{Line, timeline};
 
 use account::condense::MAX_ITEMS;
-use account::{ClientReport, GroupReport, PartitionReport, RunReport, ViolationReport};
+use account::{ClientReport, GroupReport, PartitionReport, RunReport};
 
 /// A table of partitions is shown in full up to this many rows.
 pub const MAX_PARTITIONS: usize = 50;
@@ -17,8 +17,6 @@ pub const MAX_PARTITIONS: usize = 50;
 const SHOWN_ROWS: usize = 12;
 /// Ordinary rows fill a longer table up to this many rows, as a sample.
 const SAMPLE_ROWS: usize = 4;
-/// The findings of each kind that are shown if there are many.
-const SHOWN_FINDINGS: usize = 3;
 
 /// The rows of a table that are shown, and a line that counts the others.
 #[derive(Debug)]
@@ -69,16 +67,16 @@ pub fn select<'a, T>(
     }
 }
 
-/// The words in the steps, the shown findings and the reason of the verdict. Partitions, groups and clients with these
+/// The words in the steps, the first violations and the reason of the verdict. Partitions, groups and clients with these
 /// names matter, whatever their state.
 pub(crate) fn named(report: &RunReport) -> BTreeSet<&str> {
-    let findings = findings(&report.violations).shown.into_iter().map(|finding| &finding.subject);
+    let findings = report.violations.iter().take(MAX_ITEMS).map(|finding| &finding.subject);
     let texts = report.steps.iter().map(|step| &step.text).chain(findings).chain(&report.reason);
     texts.flat_map(|text| words(text)).collect()
 }
 
 /// Splits a text at everything that cannot be part of a name. `dc1/orders-0` is a name, and so are its parts.
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     let parts = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '.' | '_' | '-' | '/'));
     let parts = parts.flat_map(|part| part.split('/').chain(part.contains('/').then_some(part)));
     parts.map(|word| word.trim_end_matches('.')).filter(|word| !word.is_empty())
@@ -134,33 +132,6 @@ pub(crate) fn groups<'a, 'r>(
     select(all, MAX_ITEMS, "groups", &classes, class_of, |(name, _)| named.contains(name.as_str()))
 }
 
-/// The findings that are shown in full, and the others by kind.
-pub(crate) struct Findings<'a> {
-    pub shown: Vec<&'a ViolationReport>,
-    /// Each list has one checker and one exemption, or none.
-    pub omitted: Vec<Vec<&'a ViolationReport>>,
-}
-
-/// Of many findings, selects the first of each kind and those whose cause was determined.
-pub(crate) fn findings(all: &[ViolationReport]) -> Findings<'_> {
-    if all.len() <= MAX_ITEMS {
-        return Findings { shown: all.iter().collect(), omitted: Vec::new() };
-    }
-    let mut shown = Vec::new();
-    let mut kinds: BTreeMap<_, (usize, Vec<&ViolationReport>)> = BTreeMap::new();
-    for finding in all {
-        let (seen, omitted) = kinds.entry((!finding.guaranteed, &finding.name, &finding.reason)).or_default();
-        *seen += 1;
-        if *seen <= SHOWN_FINDINGS || finding.analysis.is_some() || finding.invariant().is_some() {
-            shown.push(finding);
-        } else {
-            omitted.push(finding);
-        }
-    }
-    let omitted = kinds.into_values().map(|(_, omitted)| omitted).filter(|omitted| !omitted.is_empty());
-    Findings { shown, omitted: omitted.collect() }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -204,19 +175,5 @@ mod tests {
             selection.omitted.unwrap(),
             "988 more partitions: 90 without a leader, 1 under-replicated, 897 with a leader and a full ISR"
         );
-    }
-
-    #[test]
-    fn a_broken_guarantee_is_shown_among_many_exempt_findings() {
-        let finding = |number: usize| ViolationReport {
-            name: "lost-write".into(),
-            guaranteed: number == 99,
-            subject: format!("t-{number}"),
-            ..Default::default()
-        };
-        let all: Vec<_> = (0..100).map(finding).collect();
-        let Findings { shown, omitted } = findings(&all);
-        assert_eq!(shown.iter().map(|f| &*f.subject).collect::<Vec<_>>(), ["t-0", "t-1", "t-2", "t-99"]);
-        assert_eq!(omitted.iter().map(Vec::len).collect::<Vec<_>>(), [96]);
     }
 }

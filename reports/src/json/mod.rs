@@ -71,6 +71,7 @@ struct Document<'a> {
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     differences: &'a [String],
     steps: Vec<Step<'a>>,
+    findings: Vec<account::Finding>,
     violations: Vec<Violation<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     invariants: Vec<invariant::Invariant<'a>>,
@@ -311,6 +312,7 @@ impl<'a> Document<'a> {
             kafka: scope::kafka(&report.scope),
             differences: &report.scope.differences,
             steps: report.steps.iter().map(step).collect(),
+            findings: report.findings(),
             violations: report.violations.iter().map(violation).collect(),
             invariants: report.invariants.iter().map(invariant::invariant).collect(),
             invariant_counts: Some(report.invariant_counts())

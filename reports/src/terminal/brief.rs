@@ -1,89 +1,159 @@
-//! The default report of a run: its steps and changes, each finding once, the answer and the verdict.
+//! The default report of a run: what led to its findings, the findings, and the verdict.
+//!
+//! It is made to fit one screen. The findings and the verdict come first, the timeline gets the lines that they leave,
+//! and pictures are drawn only if the timeline is whole. A scenario with notes tells a story, so none of it is cut.
 
-use account::{Answer, RunReport, Verdict};
+use account::plain::counted;
+use account::{Answer, EntryKind, Finding, RunReport, Severity, Verdict};
 
-use super::{Page, answer, changes, found, invariants, mirror, outages, programs, proofs, rates, verdict};
+use super::changes::{self, Timeline};
+use super::{
+    BOLD, DIM, Page, Verbosity, finding, invariants, mirror, outages, programs, proofs, rates, ribbon,
+    snapshots, verdict, warnings, wrapped,
+};
 use crate::condense;
 
-/// Optional sections are added while the report, with the line of its seed, stays within this many lines.
-const SCREEN_LINES: usize = 60;
-/// The number of causes of outages that are explained in full.
-const MAX_OUTAGES: usize = 1;
+/// The lines of a report with at most one finding, and those that each further finding adds.
+const SCREEN_LINES: usize = 24;
+const LINES_PER_FINDING: usize = 16;
+/// The lines within which a scenario with notes gets the chart of its rates.
+const STORY_LINES: usize = 60;
+/// The timeline keeps this many lines, however long the rest is.
+const MIN_TIMELINE_LINES: usize = 5;
 
-/// The optional sections.
-#[derive(Clone, Copy)]
-struct Sections {
-    rates: bool,
-    /// Without this, the cause of the worst outage is one sentence below the verdict.
-    outages: bool,
-    /// The remedy for the worst outage, after that sentence.
-    remedy: bool,
-}
+/// The most findings that are explained, and the most of which the claim is shown.
+const MAX_EXPLAINED: usize = 3;
+const MAX_NAMED: usize = 8;
 
-/// Adds everything after the timeline to the opening of a report.
-pub(super) fn render(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> Page {
-    choose_sections(opening, report, answer).1
-}
+/// Writes the title, the seed and the size of the cluster.
+pub(super) fn header(page: &mut Page, report: &RunReport) {
+    let mut title = report.title.clone();
+    title.extend(report.variant.iter().map(|variant| format!(", variant {variant}")));
+    title += &format!(", seed {}", report.seed);
+    title.extend(layout(report).map(|layout| format!(": {layout}")));
 
-/// A remedy only adds lines, so a page that is full without one has no room for it.
-pub(super) fn outages_shown(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> usize {
-    let (sections, page) = choose_sections(opening, report, answer);
-    let has_room = page.text.lines().count() + 1 < SCREEN_LINES;
-    if sections.outages || has_room { MAX_OUTAGES } else { 0 }
-}
-
-/// Returns the sections that fit, and the page that has them.
-fn choose_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>) -> (Sections, Page) {
-    // The notes of a scenario explain the outages that it expects.
-    let is_explained = report.verdict == Verdict::Pass && changes::has_notes(report);
-    let required = Sections { rates: false, outages: !is_explained, remedy: false };
-    let longer = [Sections { rates: true, outages: true, ..required }, Sections { rates: true, ..required }];
-    let render = |sections| (sections, render_sections(opening, report, answer, sections));
-    let fits = |(_, page): &(Sections, Page)| page.text.lines().count() < SCREEN_LINES;
-    let (sections, page) = longer.into_iter().map(render).find(fits).unwrap_or_else(|| render(required));
-
-    let with_remedy = (!sections.outages).then(|| render(Sections { remedy: true, ..sections }));
-    with_remedy.filter(fits).unwrap_or((sections, page))
-}
-
-fn render_sections(opening: &Page, report: &RunReport, answer: Option<&Answer>, sections: Sections) -> Page {
-    let mut page = opening.clone();
-    let named = condense::named(report);
-    if sections.rates {
-        let clients: Vec<_> = report.clients.iter().collect();
-        rates(&mut page, &condense::clients(&clients, &named).shown);
+    wrapped(page, "", "  ", &title, BOLD);
+    if let Some(about) =
+        report.about.as_ref().filter(|_| changes::has_notes(report) || about_is_question(report))
+    {
+        wrapped(page, "", "", about, DIM);
     }
+    warnings(page, report);
+    page.end_paragraph();
+}
+
+fn about_is_question(report: &RunReport) -> bool {
+    report.about.as_ref().is_some_and(|about| about.contains('?'))
+}
+
+/// Returns the numbers of nodes and partitions, unless the timeline begins with them.
+fn layout(report: &RunReport) -> Option<String> {
+    let entry = report.timeline.iter().find(|entry| entry.kind == EntryKind::Layout)?;
+    let nodes = entry.text.split("; ").next().filter(|_| !changes::shows_layout(report))?;
+    Some(match report.partitions.len() {
+        0 | 1 => nodes.to_owned(),
+        count => format!("{nodes}, {}", counted(count as u64, "partition")),
+    })
+}
+
+/// Adds everything after the header.
+pub(super) fn render(header: &Page, report: &RunReport, answer: Option<&Answer>) -> Page {
+    let findings = report.findings();
+    let is_story = changes::has_notes(report);
+    let mut explained = explained(&findings);
+    let mut end = ending(header.width, report, &findings, &explained);
+
+    // An outage that has broken nothing is not worth a second screen.
+    let needed = header.height() + MIN_TIMELINE_LINES + 1 + end.height();
+    if !is_story && report.verdict == Verdict::Pass && needed > SCREEN_LINES {
+        explained.retain(|finding| finding.severity != Severity::Outage);
+        end = ending(header.width, report, &findings, &explained);
+    }
+
+    let screen = SCREEN_LINES + LINES_PER_FINDING * explained.len().saturating_sub(1);
+    let room = screen.saturating_sub(header.height() + 1 + end.height()).max(MIN_TIMELINE_LINES);
+    let timeline = Timeline::new(report, &explained, header.width);
+
+    let mut page = header.clone();
+    page.text += &if is_story { timeline.whole() } else { timeline.within(room) };
+    page.end_paragraph();
+
+    // The answer to a lab's question would repeat its finding.
+    let has_violation = explained.iter().any(|finding| !finding.violations.is_empty());
+    let replicas = section(header.width, |it| ribbon::picture(it, report, answer, !has_violation));
+    let chart = section(header.width, |it| chart(it, report));
+
+    let limits = if is_story { [usize::MAX, STORY_LINES] } else { [screen; 2] };
+    for (picture, limit) in [replicas, chart].into_iter().zip(limits) {
+        if page.height() + picture.height() + end.height() <= limit {
+            page.text += &picture.text;
+        }
+    }
+
+    page.text += &end.text;
+    page
+}
+
+/// Selects the findings that get a block. The worst outage is among them if no checker has anything graver to say, since
+/// it may then be the reason for an unmet expectation.
+fn explained(findings: &[Finding]) -> Vec<&Finding> {
+    let gravest = findings.first().map(|finding| finding.severity);
+    let is_gravest =
+        |finding: &&Finding| Some(finding.severity) == gravest && finding.severity != Severity::Outage;
+    let mut explained = Vec::from_iter(findings.iter().filter(is_gravest).take(MAX_EXPLAINED));
+
+    if explained.iter().all(|finding| finding.violations.is_empty() || finding.severity == Severity::Allowed)
+    {
+        explained.extend(findings.iter().find(|finding| finding.severity == Severity::Outage));
+    }
+    explained
+}
+
+fn section(width: usize, write: impl FnOnce(&mut Page)) -> Page {
+    let mut page = Page::new(width);
+    write(&mut page);
+    page.end_paragraph();
+    page
+}
+
+fn chart(page: &mut Page, report: &RunReport) {
+    let clients: Vec<_> = report.clients.iter().collect();
+    rates(page, &condense::clients(&clients, &condense::named(report)).shown);
+}
+
+/// Renders all that follows the timeline and the pictures.
+fn ending(width: usize, report: &RunReport, findings: &[Finding], explained: &[&Finding]) -> Page {
+    let mut page = Page::new(width);
     mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
-    found::each_once(&mut page, report);
-    super::snapshots(&mut page, report);
-    if sections.outages {
-        outages::worst(&mut page, &report.outages, MAX_OUTAGES);
+
+    for finding in explained {
+        page.end_paragraph();
+        finding::block(&mut page, finding, report.file.as_deref());
     }
-    answer::ribbon_of_run(&mut page, report, answer);
-    if let Some(answer) = answer {
-        let mut answer = answer.clone();
-        answer
-            .outcome
-            .retain(|sentence| !answer.headline.contains(sentence) && !answer.detail.contains(sentence));
-        // The verdict follows with its reason.
-        if report.reason.as_ref().is_some_and(|reason| answer.detail.ends_with(reason)) {
-            answer.detail.clear();
-        }
-        answer::answer(&mut page, &answer);
-    }
-    verdict::verdict(&mut page, report, found::short_reason(report).as_deref(), super::Verbosity::Normal);
-    outages::conclude(&mut page, &report.outages);
-    if !sections.outages {
-        outages::cause_of_worst(&mut page, &report.outages);
-    }
+    page.end_paragraph();
+    claims_of_others(&mut page, findings, explained);
+    snapshots(&mut page, report);
+
+    verdict::verdict(&mut page, report, Verbosity::Normal);
+    outages::count_others(&mut page, report, explained);
     outages::unseen(&mut page, report);
-    if sections.remedy {
-        outages::remedy_of_worst(&mut page, &report.outages);
+    invariants::conclude(&mut page, report, Verbosity::Normal);
+    if explained.iter().any(|finding| finding.cause.is_none()) {
+        proofs::why_unproved(&mut page, report);
     }
-    invariants::conclude(&mut page, report, super::Verbosity::Normal);
-    proofs::why_unproved(&mut page, report);
     verdict::advice(&mut page, report);
     verdict::command(&mut page, report);
     page
+}
+
+fn claims_of_others(page: &mut Page, findings: &[Finding], explained: &[&Finding]) {
+    let is_other = |finding: &&Finding| finding.severity != Severity::Outage && !explained.contains(finding);
+    let others = Vec::from_iter(findings.iter().filter(is_other));
+    let (named, omitted) = others.split_at(others.len().min(MAX_NAMED - explained.len()));
+
+    named.iter().for_each(|finding| finding::claim(page, "", finding));
+    if !omitted.is_empty() {
+        wrapped(page, "", "", &format!("... {} (-v)", counted(omitted.len() as u64, "more finding")), DIM);
+    }
 }

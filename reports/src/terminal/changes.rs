@@ -1,17 +1,17 @@
 //! The timeline of the default report: the steps with their notes and output, and the changes between them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 
 use account::plain::counted;
-use account::{CHECKER, EntryKind, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
+use account::{CHECKER, EntryKind, Finding, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
 
+use super::selection::{self, Rank, Relevance, Row};
 use super::{DIM, Page, command_output, style_of, tidy, wrapped};
 use crate::fold::{self, is_event};
 
-const INDENT: &str = "         ";
+pub(super) const INDENT: &str = "         ";
 const NOTE_INDENT: &str = "       | ";
-/// The most lines of one command's output, of the changes between two steps, and of the whole timeline.
+/// The most lines of one command's output and, in a story, of the changes between two steps and of the whole timeline.
 const MAX_OUTPUT_LINES: usize = 24;
 const MAX_CHANGE_LINES: usize = 20;
 const MAX_LINES: usize = 250;
@@ -21,37 +21,66 @@ const SAME_TIME_SECONDS: f64 = 1.0;
 const MIN_SIMILAR: usize = 4;
 const MIN_EQUAL: usize = 3;
 
-pub(super) fn timeline(page: &mut Page, report: &RunReport) {
-    let _ = writeln!(page, "{DIM}seconds  what happened (-v shows more){DIM:#}");
-    let has_failed = report.verdict != Verdict::Pass;
-    let mut entries = report.timeline.clone();
-    tidy::move_fencing_before_its_effects(&mut entries);
-    entries.retain(|entry| is_shown(entry, has_failed));
-    let is_same_block = |a: &TimelineEntry, b: &TimelineEntry| {
-        is_change(a) && is_change(b) || a.tone == Tone::Output && b.tone == Tone::Output
-    };
+/// The rows of a timeline, in blocks: a step, a note, the output of a command, or the changes between two steps.
+pub(super) struct Timeline {
+    blocks: Vec<Vec<Row>>,
+}
 
-    // Notes tell a lab's story, and its expectations only test that story.
-    let hides_met_expectations = has_notes(report);
-    let mut blocks = Vec::new();
-    let mut follows_hidden_step = false;
-    for entries in entries.chunk_by(is_same_block) {
-        let first = &entries[0];
-        let is_hidden = hides_met_expectations && is_met_expectation(first);
-        if follows_hidden_step && first.tone == Tone::Note {
-            blocks.push(note_with_time(first, page.width));
-        } else if !is_hidden {
-            blocks.push(block(report, entries, page.width));
+impl Timeline {
+    /// `findings` are those that the report explains.
+    pub fn new(report: &RunReport, findings: &[&Finding], width: usize) -> Timeline {
+        let is_story = has_notes(report);
+        let shows_layout = shows_layout(report);
+        // Only where no checker has found anything may a client's log be the best clue.
+        let shows_logs = report.verdict != Verdict::Pass && report.violations.is_empty();
+
+        let mut entries = report.timeline.clone();
+        tidy::move_fencing_before_its_effects(&mut entries);
+        entries.retain(|entry| match entry.kind {
+            // Notes tell a lab's story, and its expectations only test that story.
+            _ if is_met_expectation(entry) => !is_story,
+            EntryKind::Layout => shows_layout,
+            EntryKind::ClientWarning => shows_logs,
+            _ => is_shown(entry),
+        });
+
+        let is_same_block = |a: &TimelineEntry, b: &TimelineEntry| {
+            is_change(a) && is_change(b) || a.tone == Tone::Output && b.tone == Tone::Output
+        };
+        let relevance = Relevance::new(report, findings);
+        let mut previous_seconds = f64::NAN;
+        let mut blocks = Vec::new();
+        for entries in entries.chunk_by(is_same_block) {
+            blocks.push(match entries[0].tone {
+                Tone::Output => vec![output(entries, width)],
+                Tone::Note => vec![note(&entries[0], previous_seconds, width)],
+                _ => rows(report, entries, &relevance, width),
+            });
+            previous_seconds = entries[entries.len() - 1].at_seconds;
         }
-        follows_hidden_step = is_hidden;
+        Timeline { blocks }
     }
 
-    page.text += &without_middle(blocks, MAX_LINES);
-    page.end_paragraph();
+    /// Returns all rows, unless there are very many.
+    pub fn whole(self) -> String {
+        let block =
+            |rows: Vec<Row>| without_middle(rows.into_iter().map(|row| row.text).collect(), MAX_CHANGE_LINES);
+        without_middle(self.blocks.into_iter().map(block).collect(), MAX_LINES)
+    }
+
+    /// Returns the rows that matter most, in at most this many lines.
+    pub fn within(self, lines: usize) -> String {
+        selection::within(&self.blocks.concat(), lines)
+    }
 }
 
 pub(super) fn has_notes(report: &RunReport) -> bool {
     report.timeline.iter().any(|entry| entry.tone == Tone::Note)
+}
+
+/// Returns false if the header has the size of the cluster.
+pub(super) fn shows_layout(report: &RunReport) -> bool {
+    has_notes(report) || !report.clusters.is_empty()
 }
 
 /// Returns false for an optional expectation that gave up, which is a step of the same kind.
@@ -59,58 +88,60 @@ fn is_met_expectation(entry: &TimelineEntry) -> bool {
     entry.kind == EntryKind::Step(VerbKind::Expect) && entry.text.starts_with("as expected")
 }
 
-/// Renders a note whose step is hidden, so that it does not seem to belong to the line above it.
-fn note_with_time(note: &TimelineEntry, width: usize) -> String {
-    let mut page = Page { text: String::new(), width };
-    wrapped(&mut page, &format!("{:>7.1}| ", note.at_seconds), NOTE_INDENT, &note.text, style_of(note.tone));
-    page.text
-}
-
 fn is_change(entry: &TimelineEntry) -> bool {
     is_event(entry) && entry.kind != EntryKind::FailedStep
 }
 
-fn is_shown(entry: &TimelineEntry, has_failed: bool) -> bool {
+fn is_shown(entry: &TimelineEntry) -> bool {
     match entry.kind {
         _ if entry.tone == Tone::Closing || entry.actor == CHECKER => false,
-        EntryKind::Routine => false,
-        EntryKind::ClientWarning => has_failed,
+        EntryKind::Routine | EntryKind::Step(VerbKind::Wait) => false,
         // The step tells that a node starts or stops, and the ISR that it is back.
         EntryKind::Node(_) => entry.tone == Tone::Bad,
         // Only the changes of internal topics are neither good nor bad.
         EntryKind::Partition { .. } => entry.tone != Tone::Plain,
-        EntryKind::Step(_)
-        | EntryKind::FailedStep
-        | EntryKind::Layout
-        | EntryKind::Cluster
-        | EntryKind::Other => true,
+        _ => true,
     }
 }
 
-/// Renders a step, a note, the output of a command, or the changes between two steps.
-fn block(report: &RunReport, entries: &[TimelineEntry], width: usize) -> String {
-    if entries[0].tone != Tone::Output {
-        let rows = merged(entries).into_iter().map(|entry| row(report, &entry, width));
-        return without_middle(rows.collect(), MAX_CHANGE_LINES);
-    }
-    let mut page = Page { text: String::new(), width };
+/// A note has its own time if that is not the time of the line above it.
+fn note(note: &TimelineEntry, previous_seconds: f64, width: usize) -> Row {
+    let [time, previous] = [note.at_seconds, previous_seconds].map(|seconds| format!("{seconds:>7.1}| "));
+    let mut page = Page::new(width);
+    wrapped(
+        &mut page,
+        if time == previous { NOTE_INDENT } else { &time },
+        NOTE_INDENT,
+        &note.text,
+        style_of(note.tone),
+    );
+    Row { text: page.text, rank: Rank::Step, is_step: false }
+}
+
+fn output(entries: &[TimelineEntry], width: usize) -> Row {
+    let mut page = Page::new(width);
     command_output(&mut page, &Vec::from_iter(entries.iter().map(|entry| entry.text.clone())));
-    without_middle(page.text.split_inclusive('\n').map(str::to_owned).collect(), MAX_OUTPUT_LINES)
+    let text = without_middle(page.text.split_inclusive('\n').map(str::to_owned).collect(), MAX_OUTPUT_LINES);
+    Row { text, rank: Rank::Output, is_step: false }
 }
 
-fn row(report: &RunReport, entry: &TimelineEntry, width: usize) -> String {
-    let mut page = Page { text: String::new(), width };
-    let style = style_of(entry.tone);
-    match entry.tone {
-        Tone::Note => wrapped(&mut page, NOTE_INDENT, NOTE_INDENT, &entry.text, style),
-        Tone::Section => wrapped(&mut page, "\n", "", &entry.text, style),
-        _ => {
+fn rows(report: &RunReport, entries: &[TimelineEntry], relevance: &Relevance<'_>, width: usize) -> Vec<Row> {
+    let row = |entry: TimelineEntry| {
+        let mut page = Page::new(width);
+        let style = style_of(entry.tone);
+        if entry.tone == Tone::Section {
+            wrapped(&mut page, "\n", "", &entry.text, style);
+        } else {
             let time = format!("{:>7.1}  ", entry.at_seconds);
-            let text = text(report, entry, width.saturating_sub(time.len()));
+            let text = text(report, &entry, width.saturating_sub(time.len()));
             wrapped(&mut page, &time, &" ".repeat(time.len()), &text, style);
         }
-    }
-    page.text
+
+        let is_minor = is_met_expectation(&entry) || entry.kind == EntryKind::ClientWarning;
+        let rank = if is_minor { Rank::Minor } else { relevance.rank(&entry) };
+        Row { text: page.text, rank, is_step: matches!(entry.kind, EntryKind::Step(_)) }
+    };
+    merged(entries, &|partition| relevance.concerns(partition)).into_iter().map(row).collect()
 }
 
 /// Returns the text of an entry, after its source unless the text names its own subject.
@@ -118,6 +149,8 @@ fn text(report: &RunReport, entry: &TimelineEntry, columns: usize) -> String {
     let full = format!("{}: {}", entry.actor, entry.text);
     match entry.kind {
         EntryKind::Layout => entry.text.clone(),
+        // Its finding has the reason.
+        EntryKind::FailedStep if entry.tone == Tone::Bad => format!("{} does not hold", entry.actor),
         // Only the names of nodes tell clusters apart.
         _ if !report.clusters.is_empty() => full,
         EntryKind::Cluster | EntryKind::Partition { .. } | EntryKind::Node(NodeChange::Fenced) => {
@@ -141,8 +174,8 @@ fn partition_change(entry: &TimelineEntry) -> Option<(&str, &str)> {
     entry.text.split_once(": ").filter(|_| matches!(entry.kind, EntryKind::Partition { .. }))
 }
 
-/// Replaces each set of similar changes by its first one, with their number.
-fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
+/// Replaces each set of similar changes by its first one, with their number. A partition that `matters` stays named.
+fn merged(entries: &[TimelineEntry], matters: &dyn Fn(&str) -> bool) -> Vec<TimelineEntry> {
     let mut lines: Vec<Option<TimelineEntry>> = entries.iter().cloned().map(Some).collect();
     for set in similar(entries) {
         let (first, others) = (&entries[set[0]], set.len() - 1);
@@ -151,7 +184,7 @@ fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
         let text = match partition_change(first) {
             Some((_, change)) if others > 0 => {
                 let names = set.iter().filter_map(|index| Some(partition_change(&entries[*index])?.0));
-                format!("{}: {change}", describe_partitions(&names.collect()))
+                format!("{}: {change}", describe_partitions(&names.collect(), matters))
             }
             None if set.len() >= min_count => {
                 format!(
@@ -169,7 +202,11 @@ fn merged(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
     lines.into_iter().flatten().collect()
 }
 
-fn describe_partitions(names: &BTreeSet<&str>) -> String {
+fn describe_partitions(names: &BTreeSet<&str>, matters: &dyn Fn(&str) -> bool) -> String {
+    if let Some(name) = names.iter().find(|name| names.len() > 1 && matters(name)) {
+        return format!("{name} and {}", counted(names.len() as u64 - 1, "more partition"));
+    }
+
     let topics: BTreeSet<&str> = names.iter().filter_map(|name| Some(name.rsplit_once('-')?.0)).collect();
     let partitions = counted(names.len() as u64, "partition");
     match topics.first() {
@@ -244,7 +281,7 @@ mod tests {
             tone: Tone::Bad,
             kind: EntryKind::Partition { changes_leader_or_isr: true, cause: None },
         });
-        let texts: Vec<String> = merged(&entries).into_iter().map(|entry| entry.text).collect();
+        let texts: Vec<String> = merged(&entries, &|_| false).into_iter().map(|entry| entry.text).collect();
         assert_eq!(texts, ["2 partitions of 2 topics: ISR 1,2 -> 1", changes[1].1, changes[3].1]);
     }
 }

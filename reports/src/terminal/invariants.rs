@@ -4,11 +4,17 @@ use account::{InvariantStatus, RunReport, Verdict};
 
 use super::{CAUTION, Page, Style, Verbosity, wrapped};
 
+/// The default report says how close each invariant came, if there are at most this many.
+const MAX_MARGINS: usize = 2;
 const UNREACHED: &str = "A sweep fails if none of its runs reaches a \"sometimes\" invariant.";
 
 pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity) {
     if report.verdict != Verdict::Pass {
-        return other_failures(page, report);
+        // Any other report has them among its findings.
+        if verbosity == Verbosity::Quiet {
+            other_failures(page, report);
+        }
+        return;
     }
     if verbosity == Verbosity::Quiet && report.invariants.is_empty() {
         return;
@@ -17,12 +23,16 @@ pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity
     if let Some(summary) = report.invariant_counts().summary() {
         wrapped(page, "  ", "    ", &summary, Style::new());
     }
-    for invariant in &report.invariants {
+    for invariant in report.invariants.iter().filter(|it| it.status() != InvariantStatus::Broken) {
         let mut line = |predicate: &str, style| {
             wrapped(page, "    ", "      ", &format!("\"{}\" {predicate}", invariant.name), style);
         };
         let is_good = matches!(invariant.status(), InvariantStatus::Held | InvariantStatus::Reached);
-        line(&invariant.result(), if is_good { Style::new() } else { CAUTION });
+        if !is_good {
+            line(&invariant.result(), CAUTION);
+        } else if verbosity != Verbosity::Normal || report.invariants.len() <= MAX_MARGINS {
+            line(&invariant.result(), Style::new());
+        }
         if let Some(gap) = invariant.gap() {
             line(&gap, CAUTION);
         }

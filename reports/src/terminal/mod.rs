@@ -1,4 +1,4 @@
-//! The human-readable report: timeline, final state and findings.
+//! The human-readable report: timeline, findings and verdict. `brief` lays out the default one.
 //!
 //! No line is wider than the page, which has the terminal's width or 80 columns. Styles are ANSI escapes,
 //! which the caller strips if needed (no terminal, NO_COLOR). Escapes in names, notes and command output are
@@ -16,19 +16,22 @@ use anstyle::{AnsiColor, Style};
 use crate::chart;
 use crate::condense::{self, Line};
 
-mod allowed;
-mod answer;
 mod brief;
 mod changes;
-mod found;
+mod evidence;
+mod finding;
 mod gaps;
 mod invariants;
 mod mirror;
 mod outages;
 mod proofs;
+mod ribbon;
+mod selection;
 mod tidy;
 mod verdict;
 mod what_if;
+
+pub use finding::render_finding;
 
 /// Page width in columns when the output is not a terminal.
 pub const WIDTH: usize = 80;
@@ -57,12 +60,25 @@ struct Page {
 }
 
 impl Page {
+    fn new(width: usize) -> Page {
+        Page { text: String::new(), width }
+    }
+
+    /// Returns the number of lines on a screen, where a long command takes several.
+    fn height(&self) -> usize {
+        height(&self.text, self.width)
+    }
+
     /// Adds an empty line, unless the page is empty or ends with one.
     fn end_paragraph(&mut self) {
         if self.text.lines().next_back().is_some_and(|last| !last.is_empty()) {
             self.text.push('\n');
         }
     }
+}
+
+fn height(text: &str, width: usize) -> usize {
+    text.lines().map(|line| textwrap::core::display_width(line).div_ceil(width).max(1)).sum()
 }
 
 impl Write for Page {
@@ -88,7 +104,7 @@ pub fn render_at(verbosity: Verbosity, report: &RunReport, answer: Option<&Answe
     opening.text() + &opening.rest(report, answer)
 }
 
-/// The first part of a report: the title and the timeline, which are known before any experiment.
+/// The first part of a report: the title and, in the full report, the timeline. They are known before any experiment.
 pub struct Opening {
     page: Page,
     verbosity: Verbosity,
@@ -96,13 +112,10 @@ pub struct Opening {
 
 impl Opening {
     pub fn new(verbosity: Verbosity, report: &RunReport, width: usize) -> Opening {
-        let mut page = Page { text: String::new(), width };
+        let mut page = Page::new(width);
         match verbosity {
             Verbosity::Quiet => {}
-            Verbosity::Normal => {
-                header(&mut page, report);
-                changes::timeline(&mut page, report);
-            }
+            Verbosity::Normal => brief::header(&mut page, report),
             Verbosity::Verbose => {
                 header(&mut page, report);
                 timeline(&mut page, report, &condense::named(report));
@@ -125,19 +138,10 @@ impl Opening {
         let rest = page.text.strip_prefix(&self.page.text).expect("sections only append to a page");
         plain::escape_workflow_commands(rest).into_owned()
     }
-
-    /// Returns the number of causes of outages for which the rest has room. Only their remedies are worth a trial.
-    pub fn outages_shown(&self, report: &RunReport, answer: Option<&Answer>) -> usize {
-        match self.verbosity {
-            Verbosity::Quiet => 0,
-            Verbosity::Normal => brief::outages_shown(&self.page, report, answer),
-            Verbosity::Verbose => account::outage::MAX_SHOWN,
-        }
-    }
 }
 
 fn quiet(mut page: Page, report: &RunReport) -> Page {
-    verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Quiet);
+    verdict::verdict(&mut page, report, Verbosity::Quiet);
     invariants::conclude(&mut page, report, Verbosity::Quiet);
     warnings(&mut page, report);
     program_warnings(&mut page, report);
@@ -155,16 +159,16 @@ fn verbose(mut page: Page, report: &RunReport, answer: Option<&Answer>) -> Page 
     groups(&mut page, report, &named);
     mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
-    found::violations(&mut page, report);
+
+    let findings = report.findings();
+    let shown = evidence::shown(&findings);
+    evidence::findings(&mut page, report, &findings);
     snapshots(&mut page, report);
-    outages::worst(&mut page, &report.outages, account::outage::MAX_SHOWN);
-    proofs::experiments(&mut page, report);
-    answer::ribbon_of_run(&mut page, report, answer);
-    if let Some(answer) = answer {
-        answer::answer(&mut page, answer);
-    }
-    verdict::verdict(&mut page, report, report.reason.as_deref(), Verbosity::Verbose);
-    outages::conclude(&mut page, &report.outages);
+    proofs::experiments(&mut page, report, &shown);
+    ribbon::picture(&mut page, report, answer, true);
+
+    verdict::verdict(&mut page, report, Verbosity::Verbose);
+    outages::count_others(&mut page, report, &shown);
     outages::unseen(&mut page, report);
     invariants::conclude(&mut page, report, Verbosity::Verbose);
     proofs::why_unproved(&mut page, report);
@@ -176,20 +180,32 @@ fn verbose(mut page: Page, report: &RunReport, answer: Option<&Answer>) -> Page 
 
 /// Renders only the figures of mirrors, at 80 columns and without styles.
 pub fn render_mirrors(mirrors: &[account::MirrorReport]) -> String {
-    let mut page = Page { text: String::new(), width: WIDTH };
+    let mut page = Page::new(WIDTH);
     mirror::mirrors(&mut page, mirrors);
-    let escapes = [BOLD.render().to_string(), DIM.render().to_string(), BOLD.render_reset().to_string()];
-    escapes.iter().fold(page.text, |text, escape| text.replace(escape, ""))
+    unstyled(&page)
 }
 
 /// Renders only outages, at 80 columns and without styles.
 pub fn render_outages(outages: &[account::OutageReport]) -> String {
-    let mut page = Page { text: String::from(if outages.is_empty() { "" } else { "\n" }), width: WIDTH };
-    outages::worst(&mut page, outages, account::outage::MAX_SHOWN);
-    let styles = [BOLD, DIM, GOOD, CAUTION.bold()].map(|style| style.render().to_string());
-    styles.iter().rev().fold(page.text.replace(&BOLD.render_reset().to_string(), ""), |text, escape| {
-        text.replace(escape, "")
-    })
+    let report = RunReport { outages: outages.to_vec(), ..RunReport::default() };
+    let findings = report.findings();
+    let shown = evidence::shown(&findings);
+
+    let mut page = Page::new(WIDTH);
+    for finding in &shown {
+        page.text.push('\n');
+        finding::block(&mut page, finding, None);
+        outages::details(&mut page, &outages[finding.outages[0]]);
+    }
+    page.text.extend(report.outages_besides(&shown).map(|others| format!("\n{others}\n")));
+    unstyled(&page)
+}
+
+/// Removes the styles. A page has no other escapes, since those in users' text are made visible.
+fn unstyled(page: &Page) -> String {
+    let mut parts = page.text.split('\u{1b}');
+    let start = parts.next();
+    start.into_iter().chain(parts.filter_map(|part| Some(part.split_once('m')?.1))).collect()
 }
 
 fn header(page: &mut Page, report: &RunReport) {

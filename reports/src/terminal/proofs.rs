@@ -1,26 +1,17 @@
-//! Renders proofs, the commands that repeat their experiments, and the reason why there are none.
+//! Renders the commands that repeat the experiments of proofs, and the reason why there are none.
 
 use std::fmt::Write;
 
-use account::{Cause, Proof, RunReport, Verdict, outage, plain};
+use account::{Finding, RunReport, Verdict, outage, plain};
 
-use super::{BOLD, DIM, Page, Style, wrapped};
-use crate::condense;
+use super::{BOLD, DIM, Page, wrapped};
 
-/// Renders a proof below the chain of causes, which may be empty, with the command of its main experiment.
-pub(super) fn proof(page: &mut Page, proof: &Proof, chain: &[Cause]) {
-    for sentence in proof.sentences(chain) {
-        wrapped(page, "  ", "    ", &sentence, Style::new());
-    }
-
-    let command = proof.main_experiment().and_then(|it| proof.command(it));
-    super::what_if::try_it(page, "  ", command.as_ref());
-}
-
-/// Lists each experiment once, with what it has shown of each symptom on the page.
-pub(super) fn experiments(page: &mut Page, report: &RunReport) {
+/// Lists each experiment once, with what it has shown of each of these findings.
+pub(super) fn experiments(page: &mut Page, report: &RunReport, findings: &[&Finding]) {
     let mut commands: Vec<(String, Vec<String>)> = Vec::new();
-    for (symptom, proof) in shown_proofs(report) {
+    for finding in findings {
+        let Some(proof) = report.proof_of(finding) else { continue };
+        let symptom = symptom(report, finding);
         for experiment in &proof.experiments {
             let command = proof.command(experiment).unwrap_or_else(|| experiment.arguments.trim().to_owned());
             let result = format!("{symptom}: {}", proof.result(experiment));
@@ -42,20 +33,17 @@ pub(super) fn experiments(page: &mut Page, report: &RunReport) {
     }
 }
 
-/// Returns the proofs of the full report, each with a name for its symptom.
-fn shown_proofs(report: &RunReport) -> Vec<(String, &Proof)> {
-    let verdict =
-        if report.verdict == Verdict::Liveness { "the failure to recover" } else { "the expectation" };
-    let mut symptoms = vec![(verdict.to_owned(), &report.proof)];
-    for finding in condense::findings(&report.violations).shown {
-        symptoms.push((finding.title(), &finding.proof));
+/// Names what the experiments on a finding have looked for.
+fn symptom(report: &RunReport, finding: &Finding) -> String {
+    match (finding.outages.first(), finding.violations.first()) {
+        (Some(index), _) => {
+            let outage = &report.outages[*index];
+            format!("the outage of {} from {:.1} s", outage::subject(outage), outage.from_seconds)
+        }
+        (_, Some(index)) => report.violations[*index].title(),
+        _ if report.verdict == Verdict::Liveness => "the failure to recover".to_owned(),
+        _ => "the expectation".to_owned(),
     }
-    for group in outage::grouped(&report.outages).iter().take(outage::MAX_SHOWN) {
-        let worst = group[0];
-        let name = format!("the outage of {} from {:.1} s", outage::subject(worst), worst.from_seconds);
-        symptoms.push((name, &worst.proof));
-    }
-    symptoms.into_iter().filter_map(|(name, proof)| Some((name, proof.as_ref()?))).collect()
 }
 
 pub(super) fn why_unproved(page: &mut Page, report: &RunReport) {

@@ -11,6 +11,7 @@ pub(super) fn report() -> RunReport {
     let long = "a sentence that is much too long for one line of a terminal of eighty columns, so that it has to be wrapped";
     RunReport {
         scenario: "kill-broker-1".into(),
+        file: Some("kill-broker-1.json".into()),
         clusters: Vec::new(),
         variant: None,
         title: long.into(),
@@ -35,6 +36,8 @@ pub(super) fn report() -> RunReport {
         }],
         violations: vec![ViolationReport {
             name: "lost-write".into(),
+            claim: long.into(),
+            is_expected: false,
             guaranteed: true,
             reason: None,
             evidence: None,
@@ -45,6 +48,7 @@ pub(super) fn report() -> RunReport {
             count: 2,
             proof: None,
             analysis: Some(ExplanationReport {
+                summary: String::new(),
                 rows: vec![KeyEventRow {
                     at_seconds: 1234.5678,
                     actor: "controller-101".into(),
@@ -124,16 +128,20 @@ fn no_line_is_wider_than_the_page() {
         assert!(widest <= Some(width), "{widest:?} of {width} columns: {page}");
     }
     let page = anstream::adapter::strip_str(&render(&report())).to_string();
-    assert!(page.contains("lost-write on purchases-0 (2 times), guarantee broken"), "{page}");
+    assert!(page.contains("lost-write on purchases-0, guarantee broken"), "{page}");
     assert_eq!(page.lines().last(), Some("highwater run scenarios/labs/kill-broker-1.json --seed 7"));
 }
 
 #[test]
 fn a_reason_that_a_finding_explains_is_printed_once() {
+    use account::{Mismatch, Problem, ProblemKind};
+
     let mut report = RunReport { reason: Some("shop-57 is lost.".into()), ..report() };
+    let kind = ProblemKind::Mismatch(Mismatch::Unexpected(0));
+    report.unsettled.problems.push(Problem { kind, reason: "shop-57 is lost.".into() });
     for explanation in ["shop-57 is lost. Commit later.", "Something else is wrong."] {
         report.violations[0].explanation = explanation.into();
-        for level in [Verbosity::Quiet, Verbosity::Normal] {
+        for level in [Verbosity::Quiet, Verbosity::Normal, Verbosity::Verbose] {
             let page = render_at(level, &report, None, WIDTH);
             assert_eq!(page.matches("shop-57 is lost.").count(), 1, "{page}");
         }

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use account::replay::ReplayReport;
-use account::{RunReport, Verdict, plain};
+use account::{RunReport, Severity, Verdict, outage, plain};
 
-use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, allowed, gaps, outages, what_if, wrapped};
+use super::{BAD, CAUTION, DIM, GOOD, Page, Style, Verbosity, finding, gaps, what_if, wrapped};
 
-pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>, verbosity: Verbosity) {
+pub(super) fn verdict(page: &mut Page, report: &RunReport, verbosity: Verbosity) {
     what_if::side_by_side(page, report);
     page.end_paragraph();
     let gaps = gaps::sentences(report);
@@ -27,30 +27,29 @@ pub(super) fn verdict(page: &mut Page, report: &RunReport, reason: Option<&str>,
     if let Some(sentence) = report.ledger.lost_by_name() {
         wrapped(page, "  ", "  ", &sentence, CAUTION);
     }
-    if let Some(reason) = reason {
-        wrapped(page, "  ", "  ", reason, Style::new());
-    }
-    // The chain of a broken invariant is shown with its violation.
-    if verbosity == Verbosity::Quiet || report.deciding_invariant().is_none() {
-        outages::why(page, "", &report.failure_causes());
-    }
-    // If the expectation has only come too early, its proof would distract from the advice.
-    let shows_proof = !report.unsettled.would_have_held || matches!(verbosity, Verbosity::Verbose);
-    if let Some(proof) = report.proof.as_ref().filter(|_| shows_proof) {
-        super::proofs::proof(page, proof, &[]);
-    }
-    if report.verdict == Verdict::Pass {
-        allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
+    if verbosity == Verbosity::Quiet {
+        reason(page, report);
     }
     gaps.iter().for_each(|sentence| wrapped(page, "  ", "    ", sentence, CAUTION));
-    if let [effect, causes @ ..] = report.unsettled.out_of_sync.as_slice() {
-        wrapped(page, "  ", "    ", &format!("At the end, {}.", effect.text), CAUTION);
-        outages::why(page, "", causes);
+    if let Some(state) = outage::observed(&report.unsettled.out_of_sync) {
+        wrapped(page, "  ", "    ", &format!("At the end, {state}"), CAUTION);
     }
 }
 
-/// Says what to write in an expectation without `within`, and how to look for a failure that was not reproduced. That is
-/// the reader's next step, and so comes last.
+/// Stands in for the blocks of findings, which a quiet report lacks.
+fn reason(page: &mut Page, report: &RunReport) {
+    if report.verdict == Verdict::Pass {
+        let findings = report.findings();
+        let violations = findings.iter().filter(|finding| finding.severity != Severity::Outage);
+        return violations.for_each(|it| finding::claim(page, "  ", it));
+    }
+    if let Some(reason) = &report.reason {
+        wrapped(page, "  ", "  ", &report.with_explanation(reason), Style::new());
+    }
+}
+
+/// Says how to look for a failure that was not reproduced, or how to run a change as a what-if. That is the reader's
+/// next step, and so comes last.
 pub(super) fn advice(page: &mut Page, report: &RunReport) {
     if let Some(ReplayReport { recorded_failure: Some(failure), sweep: Some(sweep), .. }) =
         report.scope.replay.as_deref()
@@ -60,9 +59,6 @@ pub(super) fn advice(page: &mut Page, report: &RunReport) {
             format!("The recorded run failed with {failure}. To look for that failure with other seeds:");
         wrapped(page, "  ", "    ", &text, CAUTION);
         let _ = writeln!(page, "    {}", plain::sanitize_line(sweep));
-    }
-    if let Some(advice) = &report.unsettled.advice {
-        wrapped(page, "  ", "    ", advice, CAUTION);
     }
     what_if::offer(page, report);
 }

@@ -14,6 +14,7 @@ mod generated;
 pub mod text;
 pub mod units;
 
+mod checker_claims;
 pub mod secrets;
 
 pub mod diagnostic;

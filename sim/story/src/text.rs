@@ -5,7 +5,6 @@ use serde::Serialize;
 
 use crate::claim::Claim;
 use crate::curve::Count;
-use crate::finding_text;
 use crate::run::{Reason, Run, Skipped, Status, checker_named};
 use crate::spans::Micros;
 use crate::words::{self, count, is_or_are, list, plural, short_list};
@@ -316,7 +315,7 @@ impl Claim {
             Occurrences { count: all } => format!("This is one of {} such cases.", count(*all)),
             Advice { advice } => (*advice).to_owned(),
             Finding { name, subject } => match checker_named(name) {
-                Some(checker) => finding_text::finding(checker, subject),
+                Some(checker) => checker.sentence(subject),
                 None => format!("{subject} fails the check {name}."),
             },
             Explanation { quote, .. } | Quote { quote } => quote.clone(),

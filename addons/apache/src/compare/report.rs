@@ -38,6 +38,7 @@ impl Outcomes {
             partitions,
             // These repeat the scenario and the command line.
             scenario: _,
+            file: _,
             variant: _,
             title: _,
             about: _,
@@ -165,6 +166,9 @@ impl Outcomes {
 
     fn add_violation(&mut self, violation: &ViolationReport) {
         let ViolationReport {
+            // These follow from the name, the subject and the scenario.
+            claim: _,
+            is_expected: _,
             name,
             guaranteed,
             at_seconds,
@@ -200,6 +204,7 @@ impl Outcomes {
             kind: _,
             condition: _,
             line: _,
+            watched: _,
             grace_seconds: _,
             // These are left out.
             closest: _,

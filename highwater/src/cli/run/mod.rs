@@ -66,13 +66,14 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     let PreparedRun { scenario, seed, .. } = &run;
     if !args.reports.json {
         let drawn = scenario.drawn(*seed).map_err(|problem| format!("error: with seed {seed}: {problem}"))?;
-        announce(&drawn, *seed, args.reports.verbosity.level());
+        announce(&drawn, *seed, run.is_seed_drawn, args.reports.verbosity.level());
     }
 
     let handle = Arc::new(Handle::default());
     let mut output = RunOutput::new(args.reports.json, args.reports.verbosity.level());
     if args.live.live {
         let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)?;
+        report.file = Some(run.input.file.path.display().to_string());
         report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
         return Ok(publish_report(args, &run.input.file.path, &output, &report, None));
     }
@@ -85,6 +86,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     let mut options = run_options(args, &run, experiment, &handle);
     output.extend_options(scenario, &mut options);
     let mut outcome = simulate(args, &run, &options, &handle)?;
+    outcome.report.file = Some(file.path.display().to_string());
     run.repetition.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
     if args.is_replay {
         run.repetition.require_reproduction(&mut outcome.report);
@@ -212,7 +214,7 @@ fn investigate(
 
     // A remedy takes up to four runs, so none is tried that nobody would see.
     let causes = match remedy_trials {
-        RemedyTrials::Few if !has_other_reader => output.remedies_shown(&outcome.report, answer.as_ref()),
+        RemedyTrials::Few if !has_other_reader => 1,
         _ => account::outage::MAX_SHOWN,
     };
     remedy_trials.run(scenario, options, &mut outcome.report, causes).map_err(message)?;
@@ -251,20 +253,21 @@ fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outc
     Ok(())
 }
 
-/// Prints the seed and, if verbose, all options that differ from their defaults.
-fn announce(scenario: &Scenario, seed: u64, verbosity: Verbosity) {
-    if verbosity == Verbosity::Quiet {
-        return;
-    }
-    let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
-    let mut page = format!("seed {seed}{variant}\n");
-    if verbosity == Verbosity::Verbose {
-        for line in super::options::lines(scenario) {
-            let _ = writeln!(page, "  {line}");
+/// Prints what a run that never ends would leave unknown: a seed that was drawn and, if verbose, all options that differ
+/// from their defaults.
+fn announce(scenario: &Scenario, seed: u64, is_seed_drawn: bool, verbosity: Verbosity) {
+    match verbosity {
+        Verbosity::Normal if is_seed_drawn => out::eprintln(&format!("seed {seed}")),
+        Verbosity::Quiet | Verbosity::Normal => {}
+        Verbosity::Verbose => {
+            let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
+            let mut page = format!("seed {seed}{variant}\n");
+            for line in super::options::lines(scenario) {
+                let _ = writeln!(page, "  {line}");
+            }
+            out::plain(&(page + "\n"));
         }
-        page.push('\n');
     }
-    out::plain(&page);
 }
 
 fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Record {

@@ -23,6 +23,8 @@ pub(super) struct PreparedRun {
     pub overrides: Vec<String>,
     pub repetition: Repetition,
     pub seed: u64,
+    /// True if neither an option nor the file has named the seed.
+    pub is_seed_drawn: bool,
     pub reproduce: String,
     /// The command with `--what-if` in place of each `--set`, if there is any.
     pub as_what_if: Option<String>,
@@ -51,6 +53,7 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
         changes.apply(&input.file, variant, &input.overrides(&changes.edits.overrides))?;
     let seed = timing.map(|timing| timing.seed).or(args.seed.given).or(input.seed());
     args.what_if.check_seed(seed)?;
+    let is_seed_drawn = seed.is_none();
     let seed = seed.unwrap_or_else(source::random_seed);
 
     let changed = args.what_if.preview(&scenario, seed)?;
@@ -94,7 +97,7 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     };
     let as_what_if = as_what_if(args, &scenario, seed);
     let reproduce = reproduce(args, &changes, &scenario, seed, repetition) + &what_if;
-    Ok(PreparedRun { input, scenario, overrides, repetition, seed, reproduce, as_what_if })
+    Ok(PreparedRun { input, scenario, overrides, repetition, seed, is_seed_drawn, reproduce, as_what_if })
 }
 
 /// `changed` is the scenario of a what-if, which runs after the original one.

@@ -2,7 +2,7 @@
 
 mod text;
 
-pub use text::{because, clauses, describe, grouped, others, proof, subject, summary};
+pub use text::{because, clauses, concerns, describe, grouped, observed, others, proof, subject, summary};
 
 use crate::{Cause, CauseKind, Proof, RemedyReport};
 

@@ -62,6 +62,14 @@ pub fn subject(outage: &OutageReport) -> String {
         .map_or_else(|| outage.client.clone(), |group| format!("group {group}"))
 }
 
+/// Returns true if an outage is one of a client, of any of its instances, or of a group such as `group billing`.
+pub fn concerns(outage: &OutageReport, subject: &str) -> bool {
+    let instance = outage.client.strip_prefix(subject).and_then(|rest| rest.strip_prefix('.'));
+    let is_instance = instance.is_some_and(|number| number.parse::<u32>().is_ok());
+    let is_group = outage.group.is_some() && outage.group.as_deref() == subject.strip_prefix("group ");
+    outage.client == subject || is_instance || is_group
+}
+
 /// Describes an outage in one sentence, without its causes and without a full stop.
 pub fn summary(outage: &OutageReport) -> String {
     let (who, from, seconds) = (subject(outage), outage.from_seconds, outage.seconds());
@@ -83,7 +91,9 @@ pub fn summary(outage: &OutageReport) -> String {
     let wait = outage.longest_wait_seconds;
     match outage.kind {
         OutageKind::Refused => format!("{who} was refused {time}: {}", outcomes(outage, &place, &error)),
-        OutageKind::Stalled => format!("{who} was stalled {time}: {all}{place} waited{error}"),
+        OutageKind::Stalled => {
+            format!("{who} was stalled {time}: {all}{place} waited a second or more{error}")
+        }
         OutageKind::Behind => {
             format!("{who} was behind {time}: {all}{place} waited up to {wait:.1} s{error}")
         }
@@ -155,6 +165,15 @@ pub fn proof(outage: &OutageReport) -> Option<String> {
 /// Describes a chain of causes in one sentence, without a full stop.
 pub fn because(causes: &[Cause]) -> String {
     clauses(causes).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns what a chain has observed, as a sentence. Its step is left out, since only a rerun can blame one.
+pub fn observed(chain: &[Cause]) -> Option<String> {
+    let is_observed =
+        |(index, link): &(usize, &Cause)| link.step.is_none() && (*index == 0 || !link.is_unknown());
+    let links: Vec<Cause> =
+        chain.iter().enumerate().filter(is_observed).map(|(_, link)| link.clone()).collect();
+    (!links.is_empty()).then(|| format!("{}.", because(&links).trim_end_matches('.')))
 }
 
 /// Describes the outages of a group besides its worst one, or returns `None` if there are none.

@@ -250,7 +250,7 @@ impl Proof {
     }
 
     /// Returns true unless each need has been shown with the later faults in place.
-    fn needs_later_faults_aside(&self, needs: &[&ExperimentReport]) -> bool {
+    pub(crate) fn needs_later_faults_aside(&self, needs: &[&ExperimentReport]) -> bool {
         let occurs = |need: &ExperimentReport| self.with_later_faults(&need.without)?.seen.occurs();
         needs.iter().any(|need| occurs(need) != Some(false))
     }

@@ -13,7 +13,7 @@ impl Proof {
     /// The same, for a reader who has just read this chain of causes.
     pub(crate) fn sentence_after(&self, chain: &[Cause]) -> String {
         let mut text = String::new();
-        for sentence in self.sentences(chain) {
+        for sentence in self.sentences(Some(chain)) {
             if !text.is_empty() {
                 text.push_str(if text.ends_with('.') { " " } else { ". " });
             }
@@ -22,18 +22,24 @@ impl Proof {
         text
     }
 
-    /// A sentence that ends with a step has no full stop, which could be taken for a part of a command.
-    pub fn sentences(&self, chain: &[Cause]) -> Vec<String> {
+    /// Returns what the experiments have shown besides the necessary steps.
+    pub fn caveats(&self) -> Vec<String> {
+        self.sentences(None)
+    }
+
+    /// A sentence that ends with a step has no full stop, which could be taken for a part of a command. Without a
+    /// `chain`, the sentences that name the necessary steps are left out.
+    fn sentences(&self, chain: Option<&[Cause]>) -> Vec<String> {
         let conclusion = self.conclusion();
         let mut sentences = Vec::new();
         match conclusion.needs.split_first() {
-            None => sentences.push(self.without_any_fault()),
+            None => sentences.extend(chain.map(|_| self.without_any_fault())),
             Some((last, earlier)) => {
                 let is_aside = self.needs_later_faults_aside(&conclusion.needs);
-                sentences.push(self.lead(last, is_aside, chain));
+                sentences.extend(chain.map(|chain| self.lead(last, is_aside, chain)));
                 sentences.extend(self.sufficiency(last));
                 sentences.extend(self.other_messages());
-                sentences.extend(self.conditions(earlier));
+                sentences.extend(chain.iter().flat_map(|_| self.conditions(earlier)));
                 sentences.extend(self.recurrence(last));
 
                 // Alternatives have been tried only without the later faults.

@@ -185,7 +185,7 @@ impl Secrets {
         let steps = report.steps.iter_mut().flat_map(|step| [&mut step.text, &mut step.detail]);
         let violations = report.violations.iter_mut().flat_map(|violation| {
             let invariant = violation.invariant().is_some().then_some(&mut violation.subject);
-            invariant.into_iter().chain([&mut violation.explanation])
+            invariant.into_iter().chain([&mut violation.explanation, &mut violation.claim])
         });
         let invariants = report.invariants.iter_mut().flat_map(account::InvariantReport::texts_mut);
         let problems = report.unsettled.problems.iter_mut().map(|problem| &mut problem.reason);

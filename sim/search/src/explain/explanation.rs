@@ -26,6 +26,8 @@ pub struct Context<'a> {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Explanation {
+    /// One or two sentences.
+    pub summary: String,
     /// At most five sentences.
     pub text: String,
     /// In chronological order.
@@ -55,13 +57,15 @@ pub fn build(context: &Context<'_>) -> Explanation {
             _ => None,
         };
         let text = sequel.map_or_else(|| violation.text.clone(), |it| format!("{} {it}", violation.text));
-        return Explanation { text, rows: context.rows(shown.collect(), faults, 0) };
+        let rows = context.rows(shown.collect(), faults, 0);
+        return Explanation { summary: violation.text.clone(), text, rows };
     };
     // The record's life is more informative than the checker's statement that it is missing.
     let own =
         if violation.checker == Checker::LostWrite && life.ack.is_some() { "" } else { &violation.text };
     let mut sentences: Vec<String> = own.split_inclusive(". ").map(|it| it.trim().to_owned()).collect();
     let (faults, election) = life.causes(context).unwrap_or_default();
+    let summary = life.summarize_loss(context, election.as_ref()).unwrap_or_else(|| violation.text.clone());
     let retry =
         life.retried.map(|it| format!("{} {} at {}.", context.name(it), it.text, context.time(it.at)));
     let told = [
@@ -69,7 +73,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
         retry,
         life.describe_ack(context),
         context.describe(&faults),
-        election,
+        election.map(|election| election.sentence),
         life.describe_removal(context),
     ];
     sentences.extend(told.into_iter().flatten().take(MAX_SENTENCES.saturating_sub(sentences.len())));
@@ -78,7 +82,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
         [single.into_iter().flatten().collect(), life.copies, life.removals, life.changes].concat();
     shown.retain(|fact| fact.at <= context.found_at);
     shown.sort_by_key(|fact| fact.at);
-    Explanation { text: sentences.join(" "), rows: context.rows(shown, faults, MAX_ROWS / 2) }
+    Explanation { summary, text: sentences.join(" "), rows: context.rows(shown, faults, MAX_ROWS / 2) }
 }
 
 /// Returns a further sentence for a partition with two owners: who took it last, and when.
@@ -89,6 +93,13 @@ fn last_owners(context: &Context<'_>, facts: &[Fact]) -> Option<String> {
     let [previous, last] =
         [previous, last].map(|it| format!("{} at {}", context.name(it), context.time(it.at)));
     Some(format!("It was assigned to {previous}, and to {last}."))
+}
+
+/// The election of a leader that lacked a record.
+struct Election {
+    broker: i32,
+    is_unclean: bool,
+    sentence: String,
 }
 
 /// The decisive facts about a record.
@@ -171,8 +182,8 @@ impl<'a> Life<'a> {
         Some(life)
     }
 
-    /// Returns the faults behind the loss of the record, and the sentence on the leader that lacked it.
-    fn causes(&self, context: &Context<'_>) -> Option<(Vec<Fault>, Option<String>)> {
+    /// Returns the faults behind the loss of the record, and the election of the leader that lacked it.
+    fn causes(&self, context: &Context<'_>) -> Option<(Vec<Fault>, Option<Election>)> {
         let (Recording { history, cluster, .. }, at) = (context.recording, self.written.at);
         let Subject::Partition(topic, number) = &context.violation.subject else { return None };
         let partition = TopicPartition::new(&**topic, *number);
@@ -188,19 +199,49 @@ impl<'a> Life<'a> {
         let gone = removed.or(is_lost.then_some(context.found_at))?;
         let followers: Vec<ProcId> = self.copies.iter().map(|it| it.proc).collect();
         let faults = history.behind_loss((*cluster, leaders), &record, &followers, gone);
-        Some((faults, successor.map(|term| leaders.describe(term, context.origin))))
+        let election = successor.map(|term| Election {
+            broker: term.broker,
+            is_unclean: leaders.is_unclean(term),
+            sentence: leaders.describe(term, context.origin),
+        });
+        Some((faults, election))
+    }
+
+    /// Returns the name of the message, if it was acknowledged.
+    fn name(&self, context: &Context<'_>) -> Option<String> {
+        let ack @ Fact { kind: FactKind::Acked(number), .. } = self.ack? else { return None };
+        let own_name = context.recording.names.get(&(ack.proc, *number));
+        Some(own_name.map_or_else(|| format!("{}-{number}", context.name(ack)), ToString::to_string))
+    }
+
+    /// Returns the followers that had copied the record when it was acknowledged, or else at any time.
+    fn followers<'c>(&self, context: &'c Context<'_>) -> SortedSet<&'c str> {
+        let copies = self.copies.iter().filter(|it| self.ack.is_none_or(|ack| it.at <= ack.at));
+        copies.map(|it| context.name(it)).collect()
+    }
+
+    /// Says who had a lost message when it was acknowledged, and how it went.
+    fn summarize_loss(&self, context: &Context<'_>, election: Option<&Election>) -> Option<String> {
+        let message = self.name(context).filter(|_| context.violation.checker == Checker::LostWrite)?;
+        let followers = self.followers(context);
+        let copies = match followers.is_empty() {
+            true => "while it had the only copy".to_owned(),
+            false => format!("after {} had copied it", condense::list(followers.iter(), " and ")),
+        };
+
+        let end = match election {
+            Some(Election { broker, is_unclean: true, .. }) => {
+                format!("broker-{broker} was elected from outside the ISR, without it.")
+            }
+            Some(Election { broker, .. }) => format!("broker-{broker} was elected without it."),
+            None => self.describe_removal(context)?,
+        };
+        Some(format!("{} acknowledged {message} {copies}. Then {end}", context.name(self.written)))
     }
 
     fn describe_append(&self, context: &Context<'_>) -> Option<String> {
-        let record = match self.ack {
-            Some(ack @ Fact { kind: FactKind::Acked(number), .. }) => {
-                let own_name = context.recording.names.get(&(ack.proc, *number));
-                own_name.map_or_else(|| format!("{}-{number}", context.name(ack)), ToString::to_string)
-            }
-            _ => "A record".to_owned(),
-        };
-        let copies = self.copies.iter().filter(|it| self.ack.is_none_or(|ack| it.at <= ack.at));
-        let copies: SortedSet<&str> = copies.map(|it| context.name(it)).collect();
+        let record = self.name(context).unwrap_or_else(|| "A record".to_owned());
+        let copies = self.followers(context);
         let copied = match (copies.is_empty(), self.ack) {
             (true, Some(_)) => "nobody had copied it when it was acknowledged".to_owned(),
             (true, None) => "nobody copied it".to_owned(),

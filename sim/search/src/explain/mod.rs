@@ -84,7 +84,8 @@ pub fn explain(
         let remedy = trials.first_effective(scenario, remedies, helps);
         let remedy = remedy.map(|(remedy, ())| trials.describe(remedy, true));
         let text = scenario.secrets.hide_known(&explanation.text).into_owned();
-        explanations.push((text, ExplanationReport { rows: explanation.rows, remedy }));
+        let summary = scenario.secrets.hide_known(&explanation.summary).into_owned();
+        explanations.push((text, ExplanationReport { summary, rows: explanation.rows, remedy }));
     }
     for (violation, (text, explanation)) in report.violations.iter_mut().zip(explanations) {
         (violation.explanation, violation.analysis) = (text, Some(explanation));

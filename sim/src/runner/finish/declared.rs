@@ -115,7 +115,7 @@ impl ScenarioRunner {
             let violation = &findings[index].1.violation;
             let reason = match &violation.detail {
                 Detail::Program { summary, .. } => summary.clone(),
-                _ => format!("{} violates a guarantee of this configuration", self.title(&findings[index])),
+                _ => format!("{} {}", self.title(&findings[index]), ViolationReport::BROKEN_GUARANTEE),
             };
             (Mismatch::Unexpected(index), self.advise_on_has(reason, violation.checker))
         };
@@ -184,7 +184,7 @@ impl ScenarioRunner {
     }
 
     /// Returns true if `has` names a finding, or another finding of the same event.
-    fn is_expected(&self, found: &Found<'_>, findings: &[Found<'_>]) -> bool {
+    pub(super) fn is_expected(&self, found: &Found<'_>, findings: &[Found<'_>]) -> bool {
         let required = &self.scenario.finally.violations.has;
         let accompanies = if found.1.exemption_kind.is_some() { is_harm_of } else { is_same_event };
         let mut listed = findings.iter().filter(|it| it.0 == found.0 && self.is_listed(required, it));

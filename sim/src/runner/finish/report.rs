@@ -7,7 +7,7 @@ use account::{
 };
 use checkers::Subject;
 use checkers::suite::Finding;
-use scenario::{ClientKind, Cluster, Scenario};
+use scenario::{ClientKind, Cluster, ClusterId, Scenario};
 
 use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
@@ -52,6 +52,7 @@ impl ScenarioRunner {
         let crash_warnings: Vec<String> = crashes.map(|crash| crash.text.clone()).collect();
         let mut report = RunReport {
             scenario: scenario.name.clone(),
+            file: None,
             variant: scenario.variant.clone(),
             title: scenario.title.clone(),
             about: scenario.about.clone(),
@@ -177,24 +178,30 @@ impl ScenarioRunner {
     }
 
     pub(super) fn violation_reports(&self) -> Vec<ViolationReport> {
-        let report = |cluster: &Cluster, finding: &Finding| ViolationReport {
-            name: finding.violation.checker.name().to_owned(),
-            guaranteed: finding.exemption_kind.is_none(),
-            reason: finding.exemption_kind.map(|excuse| excuse.label().to_owned()),
-            evidence: finding.evidence.clone(),
-            at_seconds: self.observer.seconds(finding.at),
-            subject: describe_subject(cluster, &finding.violation.subject),
-            cluster: Some(cluster.name.clone()).filter(|name| !name.is_empty()),
-            explanation: finding.violation.text.clone(),
-            count: finding.count,
-            proof: None,
-            analysis: None,
+        let findings = self.observer.findings();
+        let report = |found: &(ClusterId, &Finding)| {
+            let (id, finding) = *found;
+            let cluster = self.scenario.cluster_by_id(id);
+            let checker = finding.violation.checker;
+            let subject = describe_subject(cluster, &finding.violation.subject);
+
+            ViolationReport {
+                name: checker.name().to_owned(),
+                claim: checker.claim(&subject),
+                is_expected: self.is_expected(found, &findings),
+                guaranteed: finding.exemption_kind.is_none(),
+                reason: finding.exemption_kind.map(|excuse| excuse.label().to_owned()),
+                evidence: finding.evidence.clone(),
+                at_seconds: self.observer.seconds(finding.at),
+                subject,
+                cluster: Some(cluster.name.clone()).filter(|name| !name.is_empty()),
+                explanation: finding.violation.text.clone(),
+                count: finding.count,
+                proof: None,
+                analysis: None,
+            }
         };
-        self.observer
-            .findings()
-            .into_iter()
-            .map(|(id, finding)| report(self.scenario.cluster_by_id(id), finding))
-            .collect()
+        findings.iter().map(report).collect()
     }
 
     fn client_reports(&self) -> BTreeMap<String, ClientReport> {

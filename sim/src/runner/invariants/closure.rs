@@ -64,6 +64,7 @@ impl WatchedClosure {
             kind: InvariantKind::Always,
             condition: "a closure".to_owned(),
             line: 0,
+            watched: None,
             outcome: self.outcome.clone(),
             must_break: false,
             closest: Vec::new(),

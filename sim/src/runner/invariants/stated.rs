@@ -8,11 +8,11 @@
 
 use std::collections::BTreeMap;
 
-use account::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side};
+use account::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side, Watched};
 use history::outage::Awaited;
 use scenario::condition::{FigureUnit, Input, Test};
 use scenario::events::EventSource;
-use scenario::{ClusterId, Condition, Invariant, Subject};
+use scenario::{Checker, ClusterId, Condition, Invariant, Subject};
 use wire::TopicPartition;
 use world::SimTime;
 
@@ -379,6 +379,7 @@ impl WatchedInvariant {
             kind: self.stated.kind,
             condition: self.stated.condition.to_string(),
             line: self.stated.line,
+            watched: watched(&self.stated.condition),
             outcome: self.outcome.clone(),
             must_break: false,
             closest: self.closest(observer),
@@ -424,6 +425,28 @@ impl WatchedInvariant {
         }
         extremes
     }
+}
+
+/// Returns the kind of event that can break a condition, if all its fields agree in that.
+fn watched(condition: &Condition) -> Option<Watched> {
+    let subject = match &condition.subject {
+        Subject::Client(name) => name.clone(),
+        Subject::Group(name) => format!("group {name}"),
+        _ => return None,
+    };
+    let harm = |checker: Checker| Some(Watched::Harm { checker: checker.name(), subject: subject.clone() });
+    let mut kinds = condition.checks.iter().map(|check| match check.field.key {
+        "lost" => harm(Checker::LostWrite),
+        "duplicated" => harm(Checker::Duplicate),
+        "missed" => harm(Checker::Missed),
+        "longest_outage" | "latency" | "lag" | "acked_rate" | "received_rate" | "failed" | "indefinite" => {
+            Some(Watched::Service(subject.clone()))
+        }
+        _ => None,
+    });
+
+    let first = kinds.next()?;
+    first.filter(|first| kinds.all(|other| other.as_ref() == Some(first)))
 }
 
 fn next_tick(after: u64) -> u64 {

@@ -44,6 +44,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
     let report = RunReport {
         clusters: Vec::new(),
         scenario: "check".to_owned(),
+        file: None,
         variant: None,
         title: TITLE.to_owned(),
         about: None,
@@ -160,6 +161,8 @@ fn violation(
     ViolationReport {
         cluster: None,
         name: violation.checker.name().to_owned(),
+        claim: violation.checker.claim(&violation.subject.to_string()),
+        is_expected: false,
         guaranteed: exemption.is_none(),
         reason: exemption.as_ref().map(|exemption| exemption.kind.label().to_owned()),
         evidence: exemption.as_ref().map(|exemption| exemption.evidence.clone()),
@@ -168,7 +171,7 @@ fn violation(
         explanation: violation.text.clone(),
         count: *count,
         proof: None,
-        analysis: (!rows.is_empty()).then_some(ExplanationReport { rows, remedy: None }),
+        analysis: (!rows.is_empty()).then_some(ExplanationReport { rows, ..ExplanationReport::default() }),
     }
 }
 

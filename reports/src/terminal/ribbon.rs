@@ -1,7 +1,8 @@
-//! The answer to a scenario's question: a few sentences, and the ISR over time as a ribbon of text.
+//! The ISR over time as a ribbon of text, below the answer to the scenario's question if it has one.
 
 use std::fmt::Write;
 
+use account::condense::elided;
 use account::plain::sanitize_line;
 use account::{Answer, ReplicaPhase, RibbonRow, RunReport};
 use anstyle::Style;
@@ -12,31 +13,39 @@ use super::{BAD, BOLD, CAUTION, DIM, Page, wrapped};
 const PHASES: [(ReplicaPhase, char, &str); 5] = [
     (ReplicaPhase::Leader, '━', "leader"),
     (ReplicaPhase::InSync, '─', "in sync"),
-    (ReplicaPhase::DownInSync, '╱', "down, but in the ISR"),
-    (ReplicaPhase::Out, '·', "out of sync"),
+    (ReplicaPhase::DownInSync, '╱', "down, in the ISR"),
     (ReplicaPhase::Down, '✕', "down"),
+    (ReplicaPhase::Out, '·', "out of sync"),
 ];
 const MAX_COLUMNS: usize = 100;
 const MIN_COLUMNS: usize = 20;
+const MAX_NAME_WIDTH: usize = 20;
 
-pub(super) fn answer(page: &mut Page, answer: &Answer) {
+/// Draws the ribbon of the answer, or else that of the run. The answer's sentences are written if `has_words`.
+pub(super) fn picture(page: &mut Page, report: &RunReport, answer: Option<&Answer>, has_words: bool) {
     page.end_paragraph();
-    let headline = format!("{} at {:.1} s: {}", answer.subject, answer.at_seconds, answer.headline);
-    wrapped(page, "", "  ", &headline, BOLD);
-    wrapped(page, "  ", "  ", &answer.detail, Style::new());
-    ribbon(page, &answer.ribbon, answer.end_seconds);
-    if !answer.outcome.is_empty() {
-        wrapped(page, "", "  ", &format!("In the end: {}", answer.outcome.join(" ")), BOLD);
-    }
-}
+    let worded = answer.filter(|_| has_words);
+    if let Some(answer) = worded {
+        let headline = format!("{} at {:.1} s: {}", answer.subject, answer.at_seconds, answer.headline);
+        wrapped(page, "", "  ", &headline, BOLD);
 
-/// Draws the run's own ribbon, unless the answer has one.
-pub(super) fn ribbon_of_run(page: &mut Page, report: &RunReport, answer: Option<&Answer>) {
-    let Some(own) = report.ribbon.as_ref().filter(|own| has_changes(&own.rows)) else { return };
-    if answer.is_none_or(|answer| !has_changes(&answer.ribbon)) {
-        page.end_paragraph();
-        wrapped(page, "", "  ", &format!("The replicas of {}", own.partition), BOLD);
-        ribbon(page, &own.rows, report.virtual_seconds);
+        // A finding follows with the reason.
+        if report.reason.as_ref().is_none_or(|reason| !answer.detail.ends_with(reason)) {
+            wrapped(page, "  ", "  ", &answer.detail, Style::new());
+        }
+    }
+
+    match (answer.filter(|answer| has_changes(&answer.ribbon)), &report.ribbon) {
+        (Some(answer), _) => ribbon(page, &answer.subject, &answer.ribbon, answer.end_seconds),
+        (None, Some(own)) => ribbon(page, &own.partition, &own.rows, report.virtual_seconds),
+        (None, None) => {}
+    }
+
+    let Some(answer) = worded else { return };
+    let is_new = |it: &&str| !answer.headline.contains(it) && !answer.detail.contains(it);
+    let outcome = Vec::from_iter(answer.outcome.iter().map(String::as_str).filter(is_new));
+    if !outcome.is_empty() {
+        wrapped(page, "", "  ", &format!("In the end: {}", outcome.join(" ")), BOLD);
     }
 }
 
@@ -44,13 +53,26 @@ fn has_changes(rows: &[RibbonRow]) -> bool {
     rows.iter().any(|row| row.spans.len() > 1)
 }
 
-fn ribbon(page: &mut Page, rows: &[RibbonRow], end_seconds: f64) {
-    let names = rows.iter().map(|row| row.name.chars().count()).max().unwrap_or(0).max("seconds".len());
-    let width = page.width.saturating_sub(names + 4).min(MAX_COLUMNS);
+/// Draws the axis beside the partition's name, and a row for each replica.
+fn ribbon(page: &mut Page, partition: &str, rows: &[RibbonRow], end_seconds: f64) {
+    let partition = elided(&sanitize_line(partition), MAX_NAME_WIDTH);
+    let widest =
+        |widths: &mut dyn Iterator<Item = &String>| widths.map(|it| it.chars().count()).fold(0, usize::max);
+    let names = widest(&mut rows.iter().map(|row| &row.name).chain([&partition]));
+
+    let (beside, below) = legend(rows);
+    let margin = if beside.is_empty() { 0 } else { widest(&mut beside.iter()) + 2 };
+    let width = page.width.saturating_sub(names + 4 + margin).min(MAX_COLUMNS);
     if width < MIN_COLUMNS || !has_changes(rows) {
         return;
     }
+
     let columns = columns(&changes(rows), end_seconds, width);
+    let mut entries = beside.iter();
+    let heading =
+        format!("{:<1$}  {2}", axis(&columns), columns.len(), entries.next().map_or("", String::as_str));
+    let _ = writeln!(page, "  {partition:<names$}  {DIM}{}{DIM:#}", heading.trim_end());
+
     for row in rows {
         let _ = write!(page, "  {:<names$}  ", sanitize_line(&row.name));
         let phases: Vec<ReplicaPhase> =
@@ -61,13 +83,28 @@ fn ribbon(page: &mut Page, rows: &[RibbonRow], end_seconds: f64) {
             let style = style_of(run[0]);
             let _ = write!(page, "{style}{}{style:#}", symbol.to_string().repeat(run.len()));
         }
+        page.text.extend(entries.next().map(|entry| format!("  {DIM}{entry}{DIM:#}")));
         let _ = writeln!(page);
     }
-    let _ = writeln!(page, "  {DIM}{:<names$}  {}{DIM:#}", "seconds", axis(&columns));
+    wrapped(page, "  ", "  ", &below, DIM);
+}
+
+/// Returns the legend as an entry beside each line, or else as a line below a ribbon that is too low for that.
+fn legend(rows: &[RibbonRow]) -> (Vec<String>, String) {
     let occurs = |phase: ReplicaPhase| rows.iter().flat_map(|row| &row.spans).any(|(_, own)| *own == phase);
-    let legend = PHASES.iter().filter(|(phase, ..)| occurs(*phase));
-    let legend: Vec<String> = legend.map(|(_, symbol, name)| format!("{symbol} {name}")).collect();
-    wrapped(page, "  ", "  ", &legend.join("   "), DIM);
+    let phases = PHASES.iter().filter(|(phase, ..)| occurs(*phase));
+    let mut entries = Vec::from_iter(phases.map(|(_, symbol, name)| format!("{symbol} {name}")));
+
+    // The last line has room for two.
+    let lines = rows.len() + 1;
+    if entries.len() > lines + 1 {
+        return (Vec::new(), entries.join("   "));
+    }
+    if entries.len() > lines {
+        let last_two = entries.split_off(lines - 1);
+        entries.push(last_two.join("  "));
+    }
+    (entries, String::new())
 }
 
 fn style_of(phase: ReplicaPhase) -> Style {
@@ -135,22 +172,22 @@ mod tests {
 
     fn rendered(spans: Vec<(f64, ReplicaPhase)>, width: usize) -> Vec<String> {
         let ribbon = vec![RibbonRow { name: "broker-1".to_owned(), spans }];
-        let mut page = Page { text: String::new(), width };
-        super::ribbon(&mut page, &ribbon, 600.0);
+        let mut page = Page::new(width);
+        super::ribbon(&mut page, "t-0", &ribbon, 600.0);
         anstream::adapter::strip_str(&page.text).to_string().lines().map(str::to_owned).collect()
     }
 
     #[test]
     fn a_short_phase_of_a_long_run_is_visible() {
         let lines = rendered(vec![(0.0, Leader), (100.0, DownInSync), (109.0, Out), (109.01, InSync)], 50);
-        assert_eq!(lines[0], "  broker-1  ━━━━━━━━━━╱╱╱·──────────────────────");
-        assert_eq!(lines[1], "  seconds   0.0       100.0");
+        assert_eq!(lines[1], "  broker-1  ━━━━━━━━━━╱╱╱·──────────────────────");
+        assert_eq!(lines[0], "  t-0       0.0       100.0");
     }
 
     #[test]
     fn many_changes_fit_the_page() {
         let spans = (0..500).map(|second| (f64::from(second), if second % 7 == 0 { Out } else { InSync }));
         let lines = rendered(spans.collect(), 60);
-        assert!(lines.len() == 3 && lines.iter().all(|line| line.chars().count() <= 60), "{lines:?}");
+        assert!(lines.len() == 2 && lines.iter().all(|line| line.chars().count() <= 60), "{lines:?}");
     }
 }
