@@ -159,7 +159,7 @@ impl Prepared {
     }
 
     fn explain(&self, options: &RunOptions, mut outcome: Outcome) -> Result<Outcome, Error> {
-        search::investigate(&self.scenario, options, &mut outcome, search::Effort::Causes)
+        search::investigate(&self.scenario, options, &mut outcome, search::Effort::Budgeted)
             .map_err(|error| Error::from_run(&error, &options.reproduce))?;
         Ok(outcome)
     }

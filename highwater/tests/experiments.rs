@@ -52,6 +52,26 @@ fn each_printed_command_repeats_its_experiment() {
 }
 
 #[test]
+fn a_command_is_blamed_in_any_spelling() {
+    let dir = tempfile::tempdir().unwrap();
+    for action in ["--delete", "-delete"] {
+        let scenario = json!({
+            "cluster": { "brokers": 1 },
+            "topics": [{ "name": "orders" }],
+            "steps": [
+                { "command": format!("kafka-topics --bootstrap-server broker-1:9092 {action} --topic orders") },
+                { "wait": "1s" },
+                { "expect": { "partition": "orders-0", "leader": 1 } },
+            ],
+        });
+        std::fs::write(dir.path().join("s.json"), scenario.to_string()).unwrap();
+
+        let (_, text) = shell(dir.path(), "highwater run s.json --seed 1");
+        assert!(text.contains("cause: step 0 at 0.0 s"), "{text}");
+    }
+}
+
+#[test]
 fn an_experiment_has_its_own_answer() {
     let scenario = json!({
         "about": "Who leads?",

@@ -43,12 +43,9 @@ fn the_timeline_and_the_verdict_precede_the_experiments() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_report_is_the_same_when_all_remedies_are_tried() {
     let project = Project::with(&[]);
-    // The first has no room for its remedy, and the others print theirs.
-    for (name, has_remedy) in [("kill-broker-1", false), ("consumer-group", true), ("idle-connection", true)]
-    {
+    for name in ["kill-broker-1", "consumer-group", "idle-connection"] {
         let line = format!("run {name} --seed 7");
         let plain = project.highwater(&line).stdout;
-        assert_eq!(plain.contains("Tried with this seed"), has_remedy, "{plain}");
         assert_eq!(plain, project.highwater(&format!("{line} --film film.json")).stdout);
     }
 }

@@ -192,7 +192,7 @@ fn explanation_gaps(name: &str) -> Vec<String> {
     let scenario = document.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &options).unwrap();
-    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let Outcome { report, .. } = outcome;
     let mut missing = Vec::new();
     // A group misses messages by its position, and not by an event in the life of one record.

@@ -30,7 +30,7 @@ fn parse(document: &Value) -> Result<Scenario, String> {
 fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
     let (scenario, options) = (parse(document).unwrap(), RunOptions::of_seed(seed));
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).ok()?;
-    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let story =
         Story::of(outcome.film.as_ref()?, &runner::drawn(&scenario, &options).unwrap(), &outcome.report);
     Some((outcome.report, story))

@@ -269,9 +269,9 @@ fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
     let scenario = file.variant(None).unwrap();
     let options = RunOptions::of_seed(1);
-    let runner::Outcome { mut report, findings, .. } = runner::run(&scenario, &options).unwrap();
-    search::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
-    let violation = &report.violations[0];
+    let mut outcome = runner::run(&scenario, &options).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
+    let violation = &outcome.report.violations[0];
     let rows = &violation.analysis.as_ref().unwrap().rows;
     assert_eq!(rows.last().unwrap().at_seconds, violation.at_seconds);
     // The file itself has only the brokers 1, 2 and 3.

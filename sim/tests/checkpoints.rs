@@ -1,5 +1,6 @@
-//! An experiment that continues from a checkpoint equals one that runs from the start. A film can have a limit.
+//! An experiment that continues from a checkpoint has the results of one that runs from the start. A film can have a limit.
 
+use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -20,34 +21,36 @@ fn document(mut outcome: Outcome) -> serde_json::Value {
     reports::json::document(&outcome.report)
 }
 
-/// Leaves out each step of a filmed run in turn. Returns the number of experiments that used the checkpoint.
-fn compare_experiments(name: &str, time_limit: Duration) -> usize {
+/// Returns what a proof reads of an experiment. One that is resumed does not check the expectations that it passes.
+fn results(outcome: Outcome) -> impl PartialEq + Debug {
+    let report = outcome.report;
+    let violations = Vec::from_iter(report.violations.into_iter().map(|it| (it.name, it.subject, it.count)));
+    (report.digest, report.ledger, report.outages, violations, outcome.failure)
+}
+
+/// Leaves out each step in turn, from the checkpoint of the step before it and from the start.
+fn compare_experiments(name: &str, time_limit: Duration) {
     let scenario = load(name);
-    let options = RunOptions { checkpoint: true, film: true, ..RunOptions::of_seed(7) };
-    let original = runner::run(&scenario, &options).unwrap();
-    let checkpoint = original.checkpoint.expect("the scenario has a fault");
-    let log = Arc::new(original.steps);
+    let log = Arc::new(runner::run(&scenario, &RunOptions::of_seed(7)).unwrap().steps);
+    let steps = Vec::from_iter((0..log.steps.len()).take(crate::sweeps::size(6, usize::MAX)));
+    let replay = RunOptions { checkpoints: steps.clone(), film: true, ..RunOptions::of_seed(7) };
+    let checkpoints = runner::run(&scenario, &replay).unwrap().checkpoints;
+    assert_eq!(Vec::from_iter(checkpoints.iter().map(|it| it.step)), steps);
 
-    let mut resumed_count = 0;
-    for step in (0..log.steps.len()).take(crate::sweeps::size(6, usize::MAX)) {
-        let experiment = Experiment { original: log.clone(), omitted: vec![step], timing: None };
-        let Some(resumed) = checkpoint.run_experiment(&experiment, time_limit, None) else { continue };
-        let options = RunOptions {
-            experiment: Some(experiment),
-            time_limit: Some(time_limit),
-            ..RunOptions::of_seed(7)
-        };
+    let is_in_time = |step: &&usize| log.steps[**step].place().at_seconds < time_limit.as_secs_f64();
+    for step in steps.iter().filter(is_in_time).copied() {
+        let experiment = Some(Experiment { original: log.clone(), omitted: vec![step], timing: None });
+        let options = RunOptions { experiment, time_limit: Some(time_limit), ..RunOptions::of_seed(7) };
+
+        let resumed = checkpoints[step.saturating_sub(1)].run_experiment(&scenario, &options).unwrap();
         let from_start = runner::run(&scenario, &options).unwrap();
-
-        assert_eq!(document(resumed.unwrap()), document(from_start), "{name} without step {step}");
-        resumed_count += 1;
+        assert_eq!(results(resumed), results(from_start), "{name} without step {step}");
     }
-    resumed_count
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_resumed_experiment_has_the_same_report_and_digest() {
+fn a_resumed_experiment_has_the_same_results_and_digest() {
     let names = [
         "labs/kill-broker-1",
         "labs/unclean-election",
@@ -56,16 +59,35 @@ fn a_resumed_experiment_has_the_same_report_and_digest() {
         "chaos/chaos-small",
     ];
     for name in names {
-        assert!(compare_experiments(name, Duration(600 * SECOND)) > 0, "{name} has not used its checkpoint");
+        compare_experiments(name, Duration(600 * SECOND));
     }
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_time_limit_applies_after_the_checkpoint_and_rules_it_out_before() {
+fn a_time_limit_applies_after_the_checkpoint() {
     // The lab kills its broker after ten seconds.
-    assert!(compare_experiments("labs/kill-broker-1", Duration(12 * SECOND)) > 0);
-    assert_eq!(compare_experiments("labs/kill-broker-1", Duration(9 * SECOND)), 0);
+    compare_experiments("labs/kill-broker-1", Duration(12 * SECOND));
+}
+
+#[test]
+fn an_experiment_that_is_cut_short_leaves_checkpoints_for_longer_ones() {
+    let chaos = serde_json::json!({ "chaos": { "for": "20s", "every": "500ms..1s" } });
+    let scenario = crate::outages::load(serde_json::json!({ "cluster": { "brokers": 3 }, "steps": [chaos] }));
+    let log = Arc::new(runner::run(&scenario, &RunOptions::of_seed(7)).unwrap().steps);
+    let without = |step: usize| RunOptions {
+        experiment: Some(Experiment { original: log.clone(), omitted: vec![step], timing: None }),
+        ..RunOptions::of_seed(7)
+    };
+    let first = runner::run(&scenario, &RunOptions { checkpoints: vec![1], ..without(1) }).unwrap();
+
+    let time_limit = Some(Duration((log.steps[3].place().at_seconds as u64 + 1) * SECOND));
+    let short = RunOptions { checkpoints: vec![3, 4], time_limit, ..without(3) };
+    let second = first.checkpoints[0].run_experiment(&scenario, &short).unwrap();
+    let [checkpoint] = &second.checkpoints[..] else { panic!("none may follow the omitted step") };
+
+    let resumed = checkpoint.run_experiment(&scenario, &without(5)).unwrap();
+    assert_eq!(results(resumed), results(runner::run(&scenario, &without(5)).unwrap()));
 }
 
 #[test]

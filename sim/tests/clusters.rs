@@ -146,14 +146,15 @@ fn observing_several_clusters_changes_nothing() {
 fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     let (scenario, options) =
         (load(&loss_in_dc2()).unwrap(), RunOptions { film: true, ..RunOptions::of_seed(1) });
-    let Outcome { mut report, findings, film, .. } = runner::run(&scenario, &options).unwrap();
+    let mut outcome = runner::run(&scenario, &options).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
+    let Outcome { report, film, .. } = outcome;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
     assert!(
         report.violations.iter().all(|v| v.subject == "dc2/orders-0" && v.cluster.as_deref() == Some("dc2"))
     );
     assert!(report.clients["shop"].lost > 0 && report.clients["other"].lost == 0);
 
-    search::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let analysis =
         report.violations.iter().find(|v| v.name == "lost-write").unwrap().analysis.as_ref().unwrap();
     assert!(analysis.rows.iter().any(|row| row.actor == "dc2-broker-1"), "{:?}", analysis.rows);

@@ -56,7 +56,7 @@ fn film_of(lab: &str, text: String) -> Value {
     let scenario = sheet.with_overrides(None, &set).unwrap();
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
-    search::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
     // A run on Apache Kafka needs Java, and its film differs only in this.
     outcome.report.scope.kafka_version = (lab == "unclean-election").then(|| "4.3.1".to_owned());
     outcome.report.scope.later_kafka_versions = vec!["3.9.1".to_owned()];

@@ -19,9 +19,9 @@ fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
     });
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
     let options = RunOptions::of_seed(1);
-    let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::RemedyTrials::Few.run(&scenario, &options, &mut report, account::outage::MAX_SHOWN).unwrap();
-    report.outages.into_iter().filter(|outage| outage.kind == OutageKind::Reset).collect()
+    let mut outcome = runner::run(&scenario, &options).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
+    outcome.report.outages.into_iter().filter(|outage| outage.kind == OutageKind::Reset).collect()
 }
 
 fn kinds(outage: &OutageReport) -> Vec<&str> {

@@ -2,6 +2,7 @@
 
 use account::{OutageKind, OutageReport, RunReport, Verdict};
 use scenario::Scenario;
+use search::Effort;
 use search::sweep::outages::OutageDistribution;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
@@ -32,6 +33,14 @@ pub fn load(changes: Value) -> Scenario {
     merge(&mut document, changes);
     let file = scenario::parse("t.json".as_ref(), document.to_string());
     file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Returns the report of seed 1 with its proofs and remedies.
+pub fn investigated(scenario: &Scenario, effort: Effort) -> RunReport {
+    let options = RunOptions::of_seed(1);
+    let mut outcome = runner::run(scenario, &options).unwrap();
+    search::investigate(scenario, &options, &mut outcome, effort).unwrap();
+    outcome.report
 }
 
 fn run(changes: Value) -> RunReport {
@@ -91,11 +100,7 @@ fn a_healthy_run_has_none_although_its_group_needs_time_to_start() {
 }
 
 fn remedies(changes: Value) -> Vec<String> {
-    let (scenario, options) = (load(changes), RunOptions::of_seed(1));
-    let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::RemedyTrials::Unlimited
-        .run(&scenario, &options, &mut report, account::outage::MAX_SHOWN)
-        .unwrap();
+    let report = investigated(&load(changes), Effort::Unlimited);
     report.outages.into_iter().filter_map(|outage| Some(outage.remedy()?.text.clone())).collect()
 }
 
@@ -135,9 +140,7 @@ fn an_offsets_topic_that_exists_needs_a_reassignment() {
 #[test]
 fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() {
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
-    let options = RunOptions::of_seed(1);
-    let mut report = runner::run(&scenario, &options).unwrap().report;
-    search::RemedyTrials::Few.run(&scenario, &options, &mut report, account::outage::MAX_SHOWN).unwrap();
+    let report = investigated(&scenario, Effort::Brief);
     let found = outage(&report, OutageKind::Stalled, &["leader_session", "down", "step"], "kill broker-1");
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");

@@ -19,14 +19,11 @@ fn run(scenario: &Scenario) -> Outcome {
 }
 
 fn investigated(changes: Value) -> RunReport {
-    investigated_with(Effort::Causes, changes)
+    investigated_with(Effort::Budgeted, changes)
 }
 
 fn investigated_with(effort: Effort, changes: Value) -> RunReport {
-    let scenario = load(changes);
-    let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, effort).unwrap();
-    outcome.report
+    crate::outages::investigated(&load(changes), effort)
 }
 
 fn faults(proof: &Option<Proof>) -> Vec<&str> {
@@ -195,7 +192,7 @@ fn experiments_overrule_a_chain_that_blames_the_wrong_step() {
     for phase in outcome.report.outages.iter_mut().flat_map(|outage| &mut outage.phases) {
         *phase.causes.last_mut().unwrap() = outcome.steps.steps[0].cause.clone();
     }
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
     let chain = account::outage::because(outcome.report.outages.last().unwrap().causes());
     assert!(chain.ends_with(", because of step 2 at 2.0 s: kill broker-1"), "{chain}");
 }
@@ -217,7 +214,7 @@ fn the_loss_of_other_messages_is_not_the_same_loss() {
     let file = scenario::parse("t.json".as_ref(), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap();
     let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Causes).unwrap();
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
 
     // The second kill brings b0 to b2 back, at the cost of c0 and c1.
     let loss = outcome.report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
@@ -403,7 +400,7 @@ fn a_reset_that_only_moves_is_neither_gone_nor_remedied() {
 fn a_remedy_inside_a_repeat_is_said_to_change_every_round() {
     let steps = json!([{ "kill": { "leader_of": "orders-0" }, "as": "x" }, { "wait": "12s" }, { "start": "x" }, { "wait": "3s" }]);
     let steps = json!([{ "wait": "1s" }, { "repeat": { "times": 2, "steps": steps } }]);
-    let report = investigated_with(Effort::Remedies, json!({ "steps": steps }));
+    let report = investigated(json!({ "steps": steps }));
 
     let text = &report.outages.iter().find_map(|outage| outage.tried.last()).unwrap().text;
     assert!(text.starts_with("with stop instead of kill in step 1.0 in every round, "), "{text}");
@@ -484,7 +481,7 @@ fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condit
         ],
     }));
     let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Remedies).unwrap();
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
 
     let worst = account::outage::grouped(&outcome.report.outages)[0][0];
     let text = sentence(&worst.proof);
@@ -591,6 +588,73 @@ fn a_report_says_why_it_has_no_experiment() {
     assert!(!report.outages.is_empty());
     assert_eq!(reports::json::document(&report)["unproved"]["reason"], "chaos");
     assert!(reports::terminal::render(&report).contains("No proof was attempted, because chaos"));
+}
+
+#[test]
+fn a_command_is_a_suspect_by_its_requests_and_not_by_its_spelling() {
+    let topics =
+        |rest: &str| json!({ "command": format!("kafka-topics --bootstrap-server broker-1:9092 {rest}") });
+    let cluster = json!({ "config": { "auto.create.topics.enable": false } });
+    let report = investigated(json!({ "cluster": cluster, "steps": [
+        topics("-create --topic other"), topics("-describe"), { "wait": "1s" }, topics("-delete --topic orders"),
+        { "wait": "5s" }, { "expect": { "partition": "orders-0", "isr_size": 2 } },
+    ] }));
+
+    let proof = report.proof.as_ref().unwrap();
+    assert_eq!(Vec::from_iter(proof.steps.values().map(|step| &step.name)), ["3"]);
+    assert_eq!(proof.faults.len(), 1);
+    assert_eq!(report.outages[0].causes().last().unwrap().step.as_ref().unwrap().index, 3);
+}
+
+/// Returns a scenario in which a failover of 9 s breaks a bound on the producer's outages.
+fn bounded_failover(bound: &str, fault: Value) -> Value {
+    json!({
+        "cluster": { "brokers": 3 },
+        "invariants": [{ "always": { "client": "shop", "longest_outage": bound } }],
+        "steps": [{ "wait": "2s" }, fault, { "wait": "12s" }],
+    })
+}
+
+#[test]
+fn a_broken_bound_has_the_proof_of_its_outage_and_a_fix_with_which_it_holds() {
+    let report = investigated(bounded_failover("3s", json!({ "kill": "broker-1" })));
+    let (violation, outage) = (&report.violations[0], &report.outages[0]);
+    assert_eq!(faults(&outage.proof), ["kill broker-1"]);
+    assert_eq!(violation.proof, outage.proof);
+
+    // The shorter session halves the outage, which is not enough.
+    let [shorter, .., fix] = &outage.tried[..] else { panic!("{:?}", outage.tried) };
+    assert!(
+        shorter.text.contains("broker.session.timeout.ms") && shorter.helps == Some(false),
+        "{shorter:?}"
+    );
+    assert!(fix.text.contains("stop instead of kill") && fix.helps == Some(true), "{fix:?}");
+    assert_eq!(violation.analysis.as_ref().unwrap().remedy.as_ref(), Some(fix));
+}
+
+#[test]
+fn an_outage_of_chaos_is_proved_if_it_breaks_a_bound() {
+    let chaos = json!({ "chaos": { "for": "40s", "every": "1s..2s", "faults": { "kill": 1 } } });
+    let report = investigated(bounded_failover("1500ms", chaos));
+    assert!(
+        report.findings()[0].cause.as_ref().is_some_and(|it| it.contains("kill")),
+        "{:?}",
+        report.findings()
+    );
+}
+
+#[test]
+fn outages_that_the_default_report_only_counts_do_not_change_its_finding() {
+    let changes = json!({ "cluster": { "brokers": 3 }, "steps": [
+        { "wait": "1s" }, { "kill": "broker-1" }, { "wait": "12s" },
+        { "pause": "broker-2" }, { "wait": "3s" }, { "resume": "broker-2" }, { "wait": "2s" },
+    ] });
+    let brief = investigated_with(Effort::Brief, changes.clone()).findings();
+    let full = investigated_with(Effort::Budgeted, changes).findings();
+
+    assert!(brief[0].cause.is_some() && brief[0].fix.is_some());
+    assert_eq!(brief[0], full[0]);
+    assert!(brief[1].cause.is_none() && full[1].cause.is_some());
 }
 
 #[test]

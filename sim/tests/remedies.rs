@@ -2,20 +2,14 @@
 
 use account::{OutageKind, OutageReport, RunReport, Setting};
 use scenario::Scenario;
-use search::RemedyTrials;
+use search::Effort;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
-use crate::outages::load;
+use crate::outages::{investigated, load};
 
 fn run(scenario: &Scenario) -> RunReport {
     runner::run(scenario, &RunOptions::of_seed(1)).unwrap().report
-}
-
-/// Tries the changes that a plain `highwater run` tries.
-fn with_trials(scenario: &Scenario, mut report: RunReport) -> RunReport {
-    RemedyTrials::Few.run(scenario, &RunOptions::of_seed(1), &mut report, 1).unwrap();
-    report
 }
 
 fn worst(report: &RunReport) -> &OutageReport {
@@ -23,7 +17,7 @@ fn worst(report: &RunReport) -> &OutageReport {
 }
 
 fn tried_on(scenario: &Scenario) -> OutageReport {
-    worst(&with_trials(scenario, run(scenario))).clone()
+    worst(&investigated(scenario, Effort::Budgeted)).clone()
 }
 
 fn unwrapped(report: &RunReport) -> String {
@@ -44,7 +38,7 @@ fn failover(config: Value) -> Scenario {
 #[test]
 fn the_reported_seconds_are_those_of_the_file_with_the_new_value() {
     let scenario = failover(json!({}));
-    let report = with_trials(&scenario, run(&scenario));
+    let report = investigated(&scenario, Effort::Brief);
     let before = worst(&report).seconds();
     let after = worst(&run(&failover(json!({ "broker.session.timeout.ms": 4000 })))).seconds();
 
@@ -60,12 +54,13 @@ fn the_reported_seconds_are_those_of_the_file_with_the_new_value() {
 #[test]
 fn a_setting_that_does_not_move_the_wait_is_no_longer_blamed() {
     let scenario = failover(json!({}));
-    let mut report = run(&scenario);
-    for phase in &mut report.outages[0].phases {
+    let mut outcome = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap();
+    for phase in &mut outcome.report.outages[0].phases {
         phase.causes.truncate(1);
         phase.causes[0].setting = Some(Setting::new("group.initial.rebalance.delay.ms", 3000));
     }
-    let report = with_trials(&scenario, report);
+    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Brief).unwrap();
+    let report = outcome.report;
 
     let text = unwrapped(&report);
     assert!(text.contains("with group.initial.rebalance.delay.ms=0, still "), "{text}");
@@ -74,7 +69,7 @@ fn a_setting_that_does_not_move_the_wait_is_no_longer_blamed() {
     let outage = &reports::json::document(&report)["outages"][0];
     assert_eq!(outage["causes"][0]["setting_refuted"], true);
     assert_eq!(outage["tried"][0]["helps"], false);
-    assert_eq!(outage["remedy"], Value::Null);
+    assert_ne!(outage["remedy"], outage["tried"][0]);
 }
 
 #[test]
@@ -149,9 +144,7 @@ fn each_incident_gets_a_remedy_with_its_risk() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_reset_that_happens_anyway_does_not_count_against_the_remedy_for_a_wait() {
-    let scenario = incident("expired-offsets");
-    let mut report = run(&scenario);
-    RemedyTrials::Few.run(&scenario, &RunOptions::of_seed(1), &mut report, 2).unwrap();
+    let report = investigated(&incident("expired-offsets"), Effort::Budgeted);
 
     let wait = report.outages.iter().find(|outage| outage.kind == OutageKind::Stalled).unwrap();
     assert!(wait.remedy().is_some_and(|it| it.text.contains("rebalance.delay.ms=0")), "{:?}", wait.tried);

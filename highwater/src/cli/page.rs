@@ -233,7 +233,7 @@ fn record_film(input: &Input, changes: &Changes, runs: &PageRuns) -> Result<Reco
         &runs.kafka.arguments(),
         &mut outcome,
     );
-    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).map_err(run_error)?;
 
     let film = film::text(&scenario, &file.text, &overrides, &outcome)?;
     Ok(Recording { film, verdict: outcome.report.verdict, reproduce: options.reproduce })

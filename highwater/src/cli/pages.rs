@@ -83,7 +83,7 @@ impl PageRun<'_> {
             Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
             Err(error) => return Err(run_error(error)),
             Ok(mut outcome) => {
-                search::investigate(scenario, &options, &mut outcome, search::Effort::Causes)
+                search::investigate(scenario, &options, &mut outcome, search::Effort::Budgeted)
                     .map_err(run_error)?;
                 cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
                 let page = render_page(scenario, text, set, &mut outcome)?;

@@ -35,8 +35,6 @@ impl RunOutput {
             return;
         }
 
-        // A scenario with a question is a lab: it is small, and its faults have effects to prove.
-        options.checkpoint = true;
         if !options.film && !options.frame_bytes {
             options.film = true;
             options.max_film_frames = Some(answer::MAX_FRAMES);

@@ -7,6 +7,7 @@
 pub mod accepted_file;
 pub mod what_if;
 
+mod budget;
 mod trial;
 
 mod remedy;
@@ -31,5 +32,5 @@ pub mod survival;
 mod investigate;
 pub mod stacks;
 
-pub use investigate::{Effort, RemedyTrials, find_causes, investigate};
+pub use investigate::{Effort, investigate};
 pub use proof::names::{ExperimentRequest, OtherLatencies, UnknownStep};

@@ -3,51 +3,63 @@
 //! The settings that its causes name come first, and their results are reported whether or not they help. Of the other
 //! changes, the first that helps is reported.
 
-use account::{OutageReport, RemedyReport, RunReport, Setting, Verdict};
-use scenario::Scenario;
-use sim::runner::{self, RunError, RunOptions};
+use account::{OutageReport, RemedyReport, Setting, ViolationReport};
 
 use crate::comparison::extent::{Extent, remains};
+use crate::explain::effect;
+use crate::proof::symptom::may_be_same;
 use crate::remedy::outage::{Candidate, candidates};
-use crate::trial::{Budget, Trials};
+use crate::trial::Trials;
 
-/// The number of runs for the worst outage and for each other one, unless the effort is unlimited.
-const RUNS_FOR_WORST: usize = 4;
-const RUNS_FOR_OTHER: usize = 2;
-
-/// Tries changes on the worst outage of each of the `causes` worst causes. `unlimited` removes the limit on the number
-/// of runs.
+/// Fills [`OutageReport::tried`] anew. `invariants` has the violations of the invariants that the outage breaks.
 pub(crate) fn try_remedies(
-    scenario: &Scenario,
-    options: &RunOptions,
-    report: &mut RunReport,
-    causes: usize,
-    unlimited: bool,
-) -> Result<(), RunError> {
-    if causes == 0 || report.outages.is_empty() || report.verdict == Verdict::Interrupted {
-        return Ok(());
+    trials: &mut Trials<'_>,
+    outage: &mut OutageReport,
+    invariants: &[ViolationReport],
+) {
+    outage.tried.clear();
+    if invariants.is_empty() {
+        try_to_shorten(trials, outage);
+    } else {
+        try_to_keep(trials, outage, invariants);
     }
-    let scenario = runner::drawn(scenario, options)?;
-    let original = report.clone();
-    let mut trials = Trials::new(options, &original, Budget::Unlimited);
-
-    for (rank, group) in account::outage::grouped(&original.outages).iter().take(causes).enumerate() {
-        if !unlimited {
-            trials.set_budget(Budget::Runs(if rank == 0 { RUNS_FOR_WORST } else { RUNS_FOR_OTHER }));
-        }
-        let index = original.outages.iter().position(|known| std::ptr::eq(known, group[0]));
-        let outage = &mut report.outages[index.expect("groups consist of the report's outages")];
-        try_candidates(&mut trials, &scenario, &original, outage);
-    }
-    Ok(())
 }
 
-fn try_candidates(
-    trials: &mut Trials<'_>,
-    scenario: &Scenario,
-    original: &RunReport,
-    outage: &mut OutageReport,
-) {
+/// A change helps if the invariants hold with it, however much of the outage remains.
+fn try_to_keep(trials: &mut Trials<'_>, outage: &mut OutageReport, invariants: &[ViolationReport]) {
+    let scenario = trials.scenario;
+    let original = trials.original;
+    let before = Extent::of(&[&*outage], original);
+
+    // What breaks the invariant may be a consequence of the wait, such as the reset after retention has overtaken it.
+    let neighbours = original.outages.iter().filter(|other| may_be_same(outage, other, original));
+    let mut all = candidates(scenario, outage);
+    all.extend(neighbours.flat_map(|other| candidates(scenario, other)));
+
+    for Candidate { remedy, .. } in all {
+        if outage.tried.iter().any(|known| known.settings == remedy.settings) {
+            continue;
+        }
+        let Some(trial) = trials.report_with(scenario, &remedy) else { continue };
+        let after = Extent::of(&remains(outage, original, trial), trial);
+        let helps = effect::prevents(scenario, invariants, original, trial);
+
+        let result = match (helps, after.improves_on(before)) {
+            (true, false) => "the invariant holds".to_owned(),
+            (false, true) => format!("{}, but that is not enough", after.compared_with(before)),
+            _ => after.compared_with(before),
+        };
+        let text = format!("{}, {result}", remedy.text);
+        outage.tried.push(RemedyReport { text, ..trials.describe(remedy, helps) });
+        if helps {
+            return;
+        }
+    }
+}
+
+fn try_to_shorten(trials: &mut Trials<'_>, outage: &mut OutageReport) {
+    let scenario = trials.scenario;
+    let original = trials.original;
     let before = Extent::of(&[&*outage], original);
     let mut best = before;
 

@@ -1,17 +1,30 @@
 //! Runs the seed of a run again with a change: without some faults to prove a cause, or with a remedy to verify it.
 //!
-//! All trials have a budget, publish their progress, and end when the run's handle is stopped. None is run twice.
+//! All trials share a budget, publish their progress, and end when the run's handle is stopped. None is run twice.
+//!
+//! Each rerun leaves checkpoints in the part that it has in common with the original run. An experiment continues from the
+//! last one before its first change, so it costs only the time from that fault to its effect. The original run takes
+//! none: most runs have no finding, and a report must not depend on who has started its run.
 
-use account::{RemedyReport, RunReport, StepReport, Verdict};
+use std::sync::Arc;
+
+use account::{RemedyReport, RunReport, StepReport, Verdict, ViolationReport};
 use checkers::suite::Finding;
 use scenario::{Duration, Scenario, VerbKind};
-use sim::runner::experiment::Experiment;
-use sim::runner::{self, Checkpoint, RunFailure, RunOptions};
+use sim::observer::recording::Recording;
+use sim::runner::experiment::{Experiment, StepLog};
+use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, StepCheckpoint};
 
+use crate::budget::{Budget, Portion};
+use crate::proof::suspects::is_fault;
 use crate::what_if::WhatIf;
 
-/// The virtual time for one trial, as a multiple of the original run's length.
-pub const TRIAL_RATIO: f64 = 2.0;
+/// A trial ends after this multiple of the original run's length, and a minute.
+const TRIAL_RATIO: f64 = 2.0;
+/// Checkpoints are spread over a run, so an experiment repeats at most this part of it in vain.
+const MAX_CHECKPOINTS: f64 = 16.0;
+/// The memory of a copy grows with the events before it. This many for all copies together take up to about 500 MB.
+const MAX_COPIED_EVENTS: u64 = 4_000_000;
 
 /// A change that may prevent a finding or shorten an outage.
 #[derive(Clone, Debug)]
@@ -35,35 +48,6 @@ struct TriedRemedy {
     report: Option<RunReport>,
 }
 
-/// What is left for further trials.
-#[derive(Clone, Copy, Debug)]
-pub enum Budget {
-    VirtualSeconds(f64),
-    /// Each run may take a minute more than [`TRIAL_RATIO`] allows.
-    Runs(usize),
-    Unlimited,
-}
-
-impl Budget {
-    /// Returns the time limit of the next trial in virtual seconds, or `None` if the budget is spent.
-    fn time_limit(self, original_seconds: f64) -> Option<f64> {
-        let longest = TRIAL_RATIO * original_seconds;
-        match self {
-            Budget::VirtualSeconds(left) => (left >= original_seconds).then_some(longest.min(left)),
-            Budget::Runs(left) => (left > 0).then_some(longest + 60.0),
-            Budget::Unlimited => Some(longest + 60.0),
-        }
-    }
-
-    fn spend(&mut self, virtual_seconds: f64) {
-        match self {
-            Budget::VirtualSeconds(left) => *left -= virtual_seconds,
-            Budget::Runs(left) => *left -= 1,
-            Budget::Unlimited => {}
-        }
-    }
-}
-
 /// The result of running the seed again.
 pub struct Trial {
     pub report: RunReport,
@@ -74,91 +58,129 @@ pub struct Trial {
 
 /// The trials for one run.
 pub struct Trials<'a> {
+    /// As the seed has drawn it.
+    pub scenario: &'a Scenario,
+    pub original: &'a RunReport,
+    pub log: Arc<StepLog>,
     /// Trials use its seed, its handle and its invariants.
     options: &'a RunOptions,
-    original: &'a RunReport,
     budget: Budget,
-    checkpoint: Option<Checkpoint>,
+    has_lacked_budget: bool,
+    /// The steps before which a checkpoint is still to be taken.
+    wanted_checkpoints: Vec<usize>,
+    checkpoints: Vec<StepCheckpoint>,
     tried: Vec<TriedRemedy>,
     /// Each experiment, the seconds at which it was cut off, and its result.
     experiments: Vec<(Experiment, f64, Trial)>,
 }
 
 impl<'a> Trials<'a> {
-    pub fn new(options: &'a RunOptions, original: &'a RunReport, budget: Budget) -> Trials<'a> {
-        Trials { options, original, budget, checkpoint: None, tried: Vec::new(), experiments: Vec::new() }
-    }
-
-    /// Lets experiments continue from a checkpoint of the original run, instead of repeating its beginning.
-    pub(crate) fn with_checkpoint(self, checkpoint: Option<Checkpoint>) -> Trials<'a> {
-        Trials { checkpoint, ..self }
-    }
-
-    /// Returns `None` if the budget is spent, the handle is stopped, or the change has made the scenario invalid.
-    fn run(&mut self, scenario: &Scenario, options: RunOptions, until_seconds: f64) -> Option<Trial> {
-        let limit = self.budget.time_limit(self.original.virtual_seconds)?.min(until_seconds);
-        let handle = self.options.handle.clone();
-        if handle.as_ref().is_some_and(|handle| handle.is_stopped()) {
-            return None;
+    pub(crate) fn new(
+        scenario: &'a Scenario,
+        options: &'a RunOptions,
+        original: &'a RunReport,
+        log: StepLog,
+        budget: Budget,
+    ) -> Trials<'a> {
+        Trials {
+            scenario,
+            original,
+            wanted_checkpoints: checkpoint_steps(&log, original),
+            log: Arc::new(log),
+            options,
+            budget,
+            has_lacked_budget: false,
+            checkpoints: Vec::new(),
+            tried: Vec::new(),
+            experiments: Vec::new(),
         }
-        handle.iter().for_each(|handle| handle.begin_trial());
-
-        let time_limit = Duration((limit * 1e9) as u64);
-        let resumed = (self.checkpoint.as_ref().zip(options.experiment.as_ref())).and_then(
-            |(checkpoint, experiment)| checkpoint.run_experiment(experiment, time_limit, handle.clone()),
-        );
-        let options = RunOptions {
-            seed: self.options.seed,
-            time_limit: Some(time_limit),
-            handle,
-            invariants: self.options.invariants.clone(),
-            ..options
-        };
-        let outcome = resumed.unwrap_or_else(|| runner::run(scenario, &options)).ok();
-
-        self.budget.spend(outcome.as_ref().map_or(0.0, |outcome| outcome.report.virtual_seconds));
-        outcome.map(|outcome| Trial {
-            report: outcome.report,
-            findings: outcome.findings,
-            failure: outcome.failure,
-        })
     }
 
-    pub(crate) fn set_budget(&mut self, budget: Budget) {
-        self.budget = budget;
+    pub(crate) fn release(&mut self, portion: Portion) {
+        self.budget.release(portion);
     }
 
-    pub(crate) fn is_spent(&self) -> bool {
-        self.budget.time_limit(self.original.virtual_seconds).is_none()
+    /// Returns true if a trial was not run for lack of budget.
+    pub(crate) fn has_lacked_budget(&self) -> bool {
+        self.has_lacked_budget
     }
 
-    /// Leaves only the trials that have run already, unless there is no budget.
-    pub(crate) fn stop_unless_unlimited(&mut self) {
-        if !matches!(self.budget, Budget::Unlimited) {
-            self.budget = Budget::Runs(0);
-        }
+    /// Repeats the original run, and returns the filled recordings. Returns `None` if it is interrupted.
+    pub(crate) fn replay(&mut self, recordings: Vec<Recording>) -> Result<Option<Vec<Recording>>, RunError> {
+        let checkpoints = self.wanted_checkpoints.clone();
+        let options = RunOptions { recordings, checkpoints, time_limit: None, ..self.begin(f64::INFINITY) };
+        let mut replay = runner::run(self.scenario, &options)?;
+
+        self.account_for(&mut replay, 0);
+        Ok((replay.report.verdict != Verdict::Interrupted).then_some(replay.recordings))
     }
 
     /// Returns the result of an experiment. With `until`, nothing is needed after that many seconds.
-    pub(crate) fn without(
-        &mut self,
-        scenario: &Scenario,
-        experiment: &Experiment,
-        until: Option<f64>,
-    ) -> Option<&Trial> {
+    pub(crate) fn without(&mut self, experiment: &Experiment, until: Option<f64>) -> Option<&Trial> {
         let is_same = |it: &Experiment| it.omitted == experiment.omitted && it.timing == experiment.timing;
-        let until = until.unwrap_or(f64::INFINITY);
+        // An end that saves nothing would only keep the experiment from serving other questions.
+        let until = until.filter(|until| *until < self.original.virtual_seconds).unwrap_or(f64::INFINITY);
         if let Some(known) =
             self.experiments.iter().position(|(known, end, _)| is_same(known) && *end >= until)
         {
             return Some(&self.experiments[known].2);
         }
-        let options = RunOptions { experiment: Some(experiment.clone()), ..RunOptions::default() };
-        let trial = self.run(scenario, options, until)?;
+
+        let usable = self.checkpoints.iter().filter(|it| Some(it.step) <= experiment.first_change());
+        let start = usable.max_by_key(|checkpoint| checkpoint.step).cloned();
+        let events_before = start.as_ref().map_or(0, |checkpoint| checkpoint.events);
+        if !self.can_run(events_until(self.original, until).saturating_sub(events_before)) {
+            return None;
+        }
+
+        let options = RunOptions {
+            experiment: Some(experiment.clone()),
+            checkpoints: self.wanted_checkpoints.clone(),
+            ..self.begin(until)
+        };
+        let outcome = match start {
+            Some(checkpoint) => checkpoint.run_experiment(self.scenario, &options),
+            None => runner::run(self.scenario, &options),
+        };
+        let trial = self.finish(outcome.ok()?, events_before);
+
         // A run that has ended by itself serves any later question.
         let end = if trial.report.virtual_seconds < until { f64::INFINITY } else { until };
         self.experiments.push((experiment.clone(), end, trial));
         self.experiments.last().map(|(.., trial)| trial)
+    }
+
+    /// Returns true if the budget allows a trial of about this many events, and the handle is not stopped.
+    fn can_run(&mut self, events: u64) -> bool {
+        let mut rest = self.budget;
+        rest.release(Portion::Rest);
+        self.has_lacked_budget |= !rest.allows(events);
+
+        self.budget.allows(events) && !self.options.handle.as_ref().is_some_and(|handle| handle.is_stopped())
+    }
+
+    /// Announces a trial, and returns the options that all trials have.
+    fn begin(&self, until_seconds: f64) -> RunOptions {
+        let limit = until_seconds.min(TRIAL_RATIO * self.original.virtual_seconds + 60.0);
+        self.options.handle.iter().for_each(|handle| handle.begin_trial());
+        RunOptions {
+            time_limit: Some(Duration((limit * 1e9) as u64)),
+            handle: self.options.handle.clone(),
+            invariants: self.options.invariants.clone(),
+            ..RunOptions::of_seed(self.options.seed)
+        }
+    }
+
+    fn finish(&mut self, mut outcome: Outcome, events_before: u64) -> Trial {
+        self.account_for(&mut outcome, events_before);
+        Trial { report: outcome.report, findings: outcome.findings, failure: outcome.failure }
+    }
+
+    /// Charges a rerun to the budget, and keeps its checkpoints.
+    fn account_for(&mut self, outcome: &mut Outcome, events_before: u64) {
+        self.budget.spend(outcome.report.events - events_before);
+        self.checkpoints.append(&mut outcome.checkpoints);
+        self.wanted_checkpoints.retain(|step| self.checkpoints.iter().all(|taken| taken.step != *step));
     }
 
     /// Returns the remedies that had a comparable trial, in the order in which they were tried.
@@ -185,13 +207,15 @@ impl<'a> Trials<'a> {
         if let Some(known) = self.position_of(remedy) {
             return self.tried[known].report.as_ref();
         }
-        if self.is_spent() {
+        if !self.can_run(self.original.events) {
             return None;
         }
 
         let what_if = WhatIf::from_edit(scenario, &remedy.scenario)?;
         let changed = what_if.scenario(scenario, self.original).ok()?;
-        let trial = self.run(&changed, RunOptions::default(), f64::INFINITY);
+        // The change may have made the scenario invalid.
+        let outcome = runner::run(&changed, &self.begin(f64::INFINITY)).ok();
+        let trial = outcome.map(|outcome| self.finish(outcome, 0));
         let report = trial.filter(|trial| self.is_comparable(trial)).map(|trial| trial.report);
 
         self.tried.push(TriedRemedy {
@@ -226,11 +250,36 @@ impl<'a> Trials<'a> {
             Some(RunFailure::Expectation(_)) => self.original.verdict != Verdict::Pass,
             other => other.is_none(),
         };
-        let is_known = |name: &str| self.original.violations.iter().any(|known| known.name == name);
+        let is_known = |found: &ViolationReport| {
+            let mut known = self.original.violations.iter();
+            known.any(|known| known.name == found.name && known.invariant() == found.invariant())
+        };
         has_ended
-            && trial.violations.iter().all(|found| is_known(&found.name))
+            && trial.violations.iter().all(is_known)
             && self.original.steps.iter().all(|step| fault_recurred(step, &trial.steps))
     }
+}
+
+/// Estimates the events of a run up to a time.
+fn events_until(run: &RunReport, seconds: f64) -> u64 {
+    (run.events as f64 * (seconds / run.virtual_seconds).min(1.0)) as u64
+}
+
+/// Chooses the faults before which a run is copied: the first, and then others at even distances.
+fn checkpoint_steps(log: &StepLog, run: &RunReport) -> Vec<usize> {
+    let mut steps = Vec::new();
+    let mut next_seconds = 0.0;
+    let mut copied_events = 0;
+    for (index, executed) in log.steps.iter().enumerate().filter(|(_, executed)| is_fault(executed)) {
+        let seconds = executed.place().at_seconds;
+        let events = events_until(run, seconds);
+        if seconds >= next_seconds && copied_events + events <= MAX_COPIED_EVENTS {
+            steps.push(index);
+            next_seconds = seconds + run.virtual_seconds / MAX_CHECKPOINTS;
+            copied_events += events;
+        }
+    }
+    steps
 }
 
 /// Returns true if a fault of the original run also occurred in a trial. Repair steps

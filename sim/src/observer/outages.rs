@@ -14,6 +14,7 @@ impl Subscriber for Outages {
         let (at, proc, process) = (event.sim_event.at, event.proc, event.process);
         // Real nodes and their clients cannot be inspected.
         let Some(world) = event.world else { return };
+        self.history.follow_commands(world);
         if let SimEventKind::Proc(_) = event.sim_event.kind {
             let node = process.role.node_id().map(|id| (process.cluster, id));
             self.history.add_process(proc, &process.name, world.host_of(proc), node);

@@ -1,24 +1,20 @@
-//! A run between two steps, from which several runs continue: experiments, and plans that begin with the same steps.
+//! Copies of a run from which several runs continue: plans that begin with the same steps, and experiments.
 //!
-//! An experiment equals the original run until its first omitted step, so it can continue from a checkpoint before the
-//! first fault. `sim/tests/checkpoints.rs` checks that this changes no report.
+//! An experiment equals the original run until its first omitted step, so it can continue from a copy that was made
+//! before that step, also in the middle of `chaos`. `sim/tests/checkpoints.rs` checks that this changes no result.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
-use account::VerbKind;
 use scenario::{Duration, Scenario, Step};
 use world::{Runtime, World};
 
 use super::environment::Environment;
 use super::environment::view::SimView;
 use super::experiment::Experiment;
-use super::handle::Handle;
 use super::script::NoScript;
 use super::{Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
 
-/// A run that has delivered more frames is not copied: its world may take much of the machine's memory.
-const MAX_FRAMES: u64 = 50_000;
 /// madsim would need a task for each process that is running already.
 const RUNTIME: Runtime = Runtime::Plain;
 
@@ -26,25 +22,24 @@ const RUNTIME: Runtime = Runtime::Plain;
 #[derive(Clone)]
 pub struct Checkpoint(Arc<Mutex<(ScenarioRunner, World)>>);
 
-/// The part that a runner plays for checkpoints.
-#[derive(Clone, Debug, Default)]
-pub(super) enum CheckpointState {
-    #[default]
-    Unwanted,
-    /// The first fault is still to come.
-    Wanted,
-    Taken(Checkpoint),
-    /// The runner is a copy, whose cluster has started already.
-    Resumed,
+/// A run just before one of its recorded steps. It can continue only as an experiment, which takes the recorded steps.
+#[derive(Clone, Debug)]
+pub struct StepCheckpoint {
+    /// Index in [`StepLog::steps`](super::experiment::StepLog::steps).
+    pub step: usize,
+    /// The number of events before it.
+    pub events: u64,
+    state: Checkpoint,
 }
 
-impl CheckpointState {
-    pub fn take(&mut self) -> Option<Checkpoint> {
-        match std::mem::take(self) {
-            CheckpointState::Taken(checkpoint) => Some(checkpoint),
-            _ => None,
-        }
-    }
+/// The part that a runner plays for checkpoints.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CheckpointState {
+    /// True if the runner is a copy, whose cluster has started already.
+    pub is_resumed: bool,
+    /// See [`RunOptions::checkpoints`].
+    pub wanted: Vec<usize>,
+    pub taken: Vec<StepCheckpoint>,
 }
 
 impl Checkpoint {
@@ -82,40 +77,15 @@ impl Checkpoint {
         read(&SimView { runner, world })
     }
 
-    /// Runs an experiment to its end or to `time_limit`, with the same report as if it had run from the start.
-    ///
-    /// Returns `None` if the experiment differs from the original run before this checkpoint.
-    pub fn run_experiment(
-        &self,
-        experiment: &Experiment,
-        time_limit: Duration,
-        handle: Option<Arc<Handle>>,
-    ) -> Option<Result<Outcome, RunError>> {
-        let (mut runner, world) = self.copy();
-        let changes_earlier_step = (0..runner.replay.log.steps.len()).any(|step| experiment.changes(step));
-        let ends_earlier = time_limit.0 <= world.now().since(runner.observer.origin).0;
-        if changes_earlier_step || ends_earlier {
-            return None;
-        }
-
-        for scenario in runner.scenarios.iter_mut().chain([&mut runner.scenario]) {
-            Arc::make_mut(scenario).lower_limit(time_limit);
-        }
-        runner.time_limit = runner.scenario.limit;
-        runner.replay.experiment = Some(experiment.clone());
-        runner.handle = handle;
-        Some(complete(runner, world))
-    }
-
     fn copy(&self) -> (ScenarioRunner, World) {
         self.0.lock().expect("cloning a run does not panic").clone()
     }
 
     fn after_remaining_steps(mut runner: ScenarioRunner, world: World) -> Option<Checkpoint> {
         let stepped = world::run_in(RUNTIME, world, async move |stage| -> Result<_, RunFailure> {
-            if !matches!(runner.checkpoint, CheckpointState::Resumed) {
+            if !runner.checkpoint.is_resumed {
                 runner.begin(stage).await?;
-                runner.checkpoint = CheckpointState::Resumed;
+                runner.checkpoint.is_resumed = true;
             }
             runner.run_steps(stage, &mut NoScript).await?;
             Ok(runner)
@@ -123,6 +93,35 @@ impl Checkpoint {
 
         let (world, runner) = stepped.ok()?;
         Some(Checkpoint(Arc::new(Mutex::new((runner.ok()?, world)))))
+    }
+}
+
+impl StepCheckpoint {
+    /// Runs the experiment of `options`, with the same events, findings and outages as if it had run from the start. Of
+    /// the other options, the time limit, the handle and the checkpoints apply. `scenario` is that of the original run.
+    ///
+    /// # Panics
+    ///
+    /// If the experiment differs from the original run before this checkpoint.
+    pub fn run_experiment(&self, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
+        let experiment = options.experiment.clone().expect("only an experiment continues from a step");
+        assert!(experiment.first_change().is_none_or(|first| first >= self.step), "an earlier step differs");
+        let (mut runner, world) = self.state.copy();
+
+        // The copy has the limits of the run that made it, which may have been cut short.
+        let extension = runner.time_limit.0.saturating_sub(runner.scenario.limit.0);
+        for view in runner.scenarios.iter_mut().chain([&mut runner.scenario]).map(Arc::make_mut) {
+            view.limit = scenario.limit;
+            view.recovery_limit = scenario.recovery_limit;
+            view.lower_limit(options.time_limit.unwrap_or(Duration(u64::MAX)));
+        }
+        runner.time_limit = Duration(runner.scenario.limit.0.saturating_add(extension));
+
+        runner.replay.log.steps = experiment.original.steps[..self.step].to_vec();
+        runner.replay.experiment = Some(experiment);
+        runner.handle.clone_from(&options.handle);
+        runner.checkpoint.wanted.clone_from(&options.checkpoints);
+        complete(runner, world)
     }
 }
 
@@ -138,28 +137,32 @@ impl fmt::Debug for Checkpoint {
 }
 
 impl ScenarioRunner {
-    /// Takes the checkpoint, if one is wanted and the next step is the first fault.
-    pub(super) fn take_checkpoint_if_due<E: Environment>(&mut self, env: &mut E) {
-        let next_verb = self.remaining_steps().first().map(|planned| planned.step.verb.kind());
-        let is_fault_next = next_verb.is_some_and(|verb| verb.is_fault() || verb == VerbKind::Chaos);
-        if !matches!(self.checkpoint, CheckpointState::Wanted) || !is_fault_next {
+    /// Copies the run if a checkpoint is wanted before the recorded step with this index, and no earlier step has been
+    /// changed. `prepare` brings the copy of the runner into the state in which an experiment takes the remaining steps.
+    pub(super) fn take_checkpoint_if_due<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: usize,
+        prepare: impl FnOnce(&mut ScenarioRunner),
+    ) {
+        let first_change = self.replay.experiment.as_ref().and_then(Experiment::first_change);
+        if !self.checkpoint.wanted.contains(&step) || first_change.is_some_and(|first| first < step) {
             return;
         }
-
-        self.checkpoint = CheckpointState::Unwanted;
-        if let Some(world) = self.cloneable_world(env).filter(|world| world.counts().frames <= MAX_FRAMES) {
-            self.checkpoint = CheckpointState::Taken(self.checkpoint_with(world));
-        }
-    }
-
-    fn checkpoint_with(&self, world: &World) -> Checkpoint {
+        let Some(mut world) = self.cloneable_world(env).cloned() else { return };
         // The clone of a runner has no film, so its world need not capture frames.
-        let mut world = world.clone();
         world.take_capture();
 
         let mut runner = self.clone();
-        runner.checkpoint = CheckpointState::Resumed;
-        Checkpoint(Arc::new(Mutex::new((runner, world))))
+        runner.checkpoint = CheckpointState { is_resumed: true, ..CheckpointState::default() };
+        runner.observer.start_recordings(Vec::new());
+        runner.replay.has_diverged = true;
+        prepare(&mut runner);
+
+        let events = world.counts().events;
+        let state = Checkpoint(Arc::new(Mutex::new((runner, world))));
+        self.checkpoint.wanted.retain(|wanted| *wanted != step);
+        self.checkpoint.taken.push(StepCheckpoint { step, events, state });
     }
 
     /// Returns the simulated world, unless it has a program, and so also a node of Apache Kafka. Those cannot be copied.

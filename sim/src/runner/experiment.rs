@@ -15,7 +15,7 @@ use std::sync::Arc;
 use account::{Cause, CauseKind, CausingStep, StepReport, Tone};
 use scenario::{Step, Target, Verb};
 use wire::sorted::SortedMap;
-use world::{SimTime, World};
+use world::{ProcId, SentRequests, SimTime, World};
 
 use super::environment::{ClusterProbe, Environment};
 use super::target::targets_of;
@@ -32,6 +32,17 @@ pub struct StepLog {
     ended_at: Moment,
     /// The number of planned steps that had begun by then.
     begun: usize,
+}
+
+impl StepLog {
+    /// Adds what each command has sent, at the end of a run.
+    pub(super) fn add_requests(&mut self, world: &World) {
+        for executed in &mut self.steps {
+            if let Some(proc) = executed.process {
+                Arc::make_mut(executed).requests = world.sent_requests(proc);
+            }
+        }
+    }
 }
 
 /// When a step was taken. An expectation can be met between two events that have the same time.
@@ -79,6 +90,10 @@ pub struct ExecutedStep {
     pub cause: Cause,
     /// The processes that each of its targets selected.
     pub targets: Vec<(Target, Vec<String>)>,
+    /// What a command has sent.
+    pub requests: SentRequests,
+    /// The process of a command.
+    process: Option<ProcId>,
     at: Moment,
     /// The number of planned steps that had begun, with the one to which it belongs.
     begun: usize,
@@ -119,6 +134,11 @@ pub struct Timing {
 }
 
 impl Experiment {
+    /// Returns the index of the first step at which it differs from the original run.
+    pub fn first_change(&self) -> Option<usize> {
+        self.omitted.iter().copied().chain(self.timing.map(|timing| timing.from_step)).min()
+    }
+
     pub(super) fn changes(&self, step: usize) -> bool {
         self.omitted.contains(&step) || self.timing.is_some_and(|timing| timing.from_step == step)
     }
@@ -142,6 +162,13 @@ impl Replay {
         }
     }
 
+    /// Records the process of the command that has just been recorded.
+    pub fn add_command(&mut self, proc: ProcId) {
+        if let Some(last) = self.log.steps.last_mut().filter(|_| !self.has_diverged) {
+            Arc::make_mut(last).process = Some(proc);
+        }
+    }
+
     pub fn end_steps(&mut self, probe: &impl ClusterProbe, begun: usize) {
         self.log.ended_at = Moment::of(probe);
         self.log.begun = begun;
@@ -160,6 +187,7 @@ impl ScenarioRunner {
             && !matches!(step.verb, Verb::Wait(_) | Verb::Repeat(_) | Verb::Roll(_) | Verb::Chaos(_));
         if is_recorded {
             let index = self.replay.log.steps.len();
+            self.take_checkpoint_if_due(env, index, ScenarioRunner::abandon_step);
             if self.replay.experiment.as_ref().is_some_and(|it| it.changes(index)) {
                 self.replay.has_diverged = true;
                 return Err(RunFailure::Interrupted);
@@ -193,6 +221,8 @@ impl ScenarioRunner {
             name,
             cause: Cause { kind: CauseKind::Step, step: Some(place), ..Cause::default() },
             targets: targets_of(&step.verb).into_iter().flatten().filter_map(resolved).collect(),
+            requests: SentRequests::default(),
+            process: None,
             at,
             begun,
             aliases: self.aliases.clone(),
@@ -216,6 +246,7 @@ impl ScenarioRunner {
             }
             self.wait_until(env, executed.at)?;
             self.pass_over_steps(executed.begun, env.now());
+            self.take_checkpoint_if_due(env, index, |_| ());
             if let Some(timing) = timing.filter(|timing| timing.from_step == index && timing.salt != 0) {
                 let simulation = env.simulator().expect("only simulated steps are recorded");
                 simulation.world_mut().reseed_links(timing.salt);

@@ -52,7 +52,7 @@ use crate::build::BuildError;
 use crate::observer::recording::Recording;
 pub use account::Mismatch;
 pub use census::CensusEntry;
-pub use checkpoint::Checkpoint;
+pub use checkpoint::{Checkpoint, StepCheckpoint};
 use environment::apache;
 pub use failure::{RunFailure, StepFailure};
 pub use finish::report::effective_options;
@@ -82,8 +82,9 @@ pub struct RunOptions {
     pub film: bool,
     /// Gives the film up soon after the run has delivered more frames than this.
     pub max_film_frames: Option<u64>,
-    /// Fills [`Outcome::checkpoint`].
-    pub checkpoint: bool,
+    /// Fills [`Outcome::checkpoints`] with a copy of the run before each of these steps. They are indexes in the
+    /// [`Outcome::steps`] of an earlier run of the seed.
+    pub checkpoints: Vec<usize>,
     /// Records the [milestones](crate::observer::milestones), which a [`Checkpoint`] shows.
     pub milestones: bool,
     /// Prepares for intercepts that are not among the scenario's steps. It does not affect the result.
@@ -166,8 +167,8 @@ pub struct Outcome {
     pub findings: Vec<Finding>,
     /// The steps that were executed, for [`RunOptions::experiment`].
     pub steps: experiment::StepLog,
-    /// The run before its first fault, if [`RunOptions::checkpoint`] is set and the run was small and could be copied.
-    pub checkpoint: Option<Checkpoint>,
+    /// Those of [`RunOptions::checkpoints`] that the run has reached unchanged, unless it cannot be copied.
+    pub checkpoints: Vec<StepCheckpoint>,
     /// The reason why the run ended early, or a final expectation that did not hold.
     pub failure: Option<RunFailure>,
     /// A failure after the last step that [`RunOptions::ignore_failed_expectations`] has suppressed.
@@ -321,6 +322,7 @@ fn outcome(
     let (trace, traced_calls) = trace_lines(&mut world);
 
     let mismatch = report.mismatch().cloned();
+    runner.replay.log.add_requests(&world);
     runner.replay.log.lacks_violation = report.lacks_violation();
     Outcome {
         report,
@@ -341,7 +343,7 @@ fn outcome(
         only_lacks_progress: result.is_ok() && !runner.stalled_clients.is_empty() && mismatch.is_none(),
         mismatch,
         steps: std::mem::take(&mut runner.replay.log),
-        checkpoint: runner.checkpoint.take(),
+        checkpoints: std::mem::take(&mut runner.checkpoint.taken),
         failure: result.err(),
         ignored_failure: runner.ignored_failure.take(),
         film: runner.observer.finish_film(&mut world),

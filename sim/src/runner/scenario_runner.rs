@@ -255,9 +255,7 @@ impl ScenarioRunner {
         if options.milestones {
             runner.observer.milestones = Some(Box::default());
         }
-        if options.checkpoint {
-            runner.checkpoint = CheckpointState::Wanted;
-        }
+        runner.checkpoint.wanted.clone_from(&options.checkpoints);
         if options.skip_checkers {
             runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());
         }
@@ -343,10 +341,11 @@ impl ScenarioRunner {
         env: &mut E,
         script: &mut dyn Script<E::Probe>,
     ) -> Result<(), RunFailure> {
-        if !matches!(self.checkpoint, CheckpointState::Resumed) {
+        if !self.checkpoint.is_resumed {
             self.begin(env).await?;
         }
-        let stepped = self.run_steps(env, script).await;
+        // The copy that an experiment continues from has left the scenario's own steps already.
+        let stepped = if self.replay.has_diverged { Ok(()) } else { self.run_steps(env, script).await };
         self.replay.end_steps(env.probe(), self.next_step);
         if !self.replay.has_diverged {
             stepped?;
@@ -375,7 +374,6 @@ impl ScenarioRunner {
         script: &mut dyn Script<E::Probe>,
     ) -> Result<(), RunFailure> {
         loop {
-            self.take_checkpoint_if_due(env);
             match self.step(env).await {
                 Ok(true) => {}
                 Ok(false) if script.add_steps(self, env.probe()) => {}
@@ -488,6 +486,21 @@ impl ScenarioRunner {
             _ => {}
         }
         self.reports.push(report);
+    }
+
+    /// Leaves the current step of the plan, as a failure does that unwinds it.
+    pub(super) fn abandon_step(&mut self) {
+        if self.in_chaos {
+            self.leave_chaos();
+        }
+        self.select(ClusterId::FIRST);
+        self.reports.push(empty_report(&self.plan[self.next_step - 1].step));
+    }
+
+    pub(super) fn leave_chaos(&mut self) {
+        self.for_each_cluster(|runner| runner.observer.checkers.covered(false));
+        self.in_chaos = false;
+        self.chaos_count += 1;
     }
 
     pub(super) fn remaining_steps(&self) -> &[PlannedStep] {

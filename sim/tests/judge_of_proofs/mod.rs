@@ -39,7 +39,7 @@ fn reports_of(document: &Value, seed: u64) -> (Value, String) {
     let reproduce = format!("highwater run drawn.json --seed {seed}");
     let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
     let mut outcome = runner::run(&scenario, &options).unwrap();
-    search::investigate(&scenario, &options, &mut outcome, Effort::Causes).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, Effort::Budgeted).unwrap();
 
     let styled = reports::terminal::render_with_width(&outcome.report, UNWRAPPED);
     let text = regex::Regex::new("\u{1b}\\[[0-9;]*m").unwrap().replace_all(&styled, "").into_owned();

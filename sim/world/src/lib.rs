@@ -48,6 +48,7 @@ pub use engine::process::{
 pub use engine::program::{ProgramCode, ProgramError, ProgramSpec};
 pub use engine::refusals::RefusalStreak;
 pub use engine::runtime::{Crash, Runtime, Simulation, run, run_in};
+pub use engine::sent_requests::SentRequests;
 pub use engine::step::{Step, WorldError};
 pub use engine::traffic::Traffic;
 pub use engine::verbs::{Direction, VerbError};

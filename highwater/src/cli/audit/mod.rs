@@ -319,7 +319,7 @@ fn explained_run(
     let mut outcome = outcome.ok_or_else(crash)?;
     // Each further run of Apache Kafka would take a minute.
     if scenario.observed_nodes.is_none() {
-        search::investigate(&scenario, options, &mut outcome, search::Effort::Causes)
+        search::investigate(&scenario, options, &mut outcome, search::Effort::Budgeted)
             .map_err(|error| format!("error: {error}"))?;
     }
     Ok((scenario, measured, outcome))

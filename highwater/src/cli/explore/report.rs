@@ -153,7 +153,7 @@ pub(super) fn write_page(
         Err(RunError::Crash(_)) => return Ok(None),
         outcome => outcome.map_err(run_error)?,
     };
-    search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes).map_err(run_error)?;
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).map_err(run_error)?;
 
     let path = dir.join(explorer.name(seed) + ".html");
     let page = crate::film::render_page(&scenario, &found.text, &[], &mut outcome)?;

@@ -19,8 +19,8 @@ use super::{apache, files, film, live, out, record, wait, what_if};
 use crate::write::{self, Kind, Output, Readers};
 use crate::{Error, ErrorKind};
 use scenario::Scenario;
+use search::Effort;
 use search::sweep::failure_id::FailureId;
-use search::{Effort, RemedyTrials};
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
@@ -166,7 +166,6 @@ fn run_options(
         keep_disks: args.keep_disks.clone(),
         trace: args.trace.is_some() || args.check_determinism,
         film: args.film.is_some() || args.html.is_some() || args.svg.is_some(),
-        checkpoint: effort(args) >= Effort::Interactive,
         frame_bytes: args.pcap.is_some(),
         reproduce: run.reproduce.clone(),
         handle: Some(handle.clone()),
@@ -200,39 +199,31 @@ fn investigate(
     outcome: &mut Outcome,
 ) -> Result<Option<Answer>, String> {
     let scenario = &run.scenario;
-    let has_other_reader = args.html.is_some() || args.film.is_some() || args.reports.ci.any();
-
-    // Scripts check their records with `replay --json`, which costs only the one run.
-    let is_check = args.is_replay && args.reports.json && run.repetition.is_of_recorded_run();
-    if is_check && !has_other_reader && !args.verify_remedy {
-        return args.stacks.add(scenario, options, outcome).map(|()| None);
+    let message = |error: RunError| format!("error: {error}");
+    match effort(args, run) {
+        Some(effort) => search::investigate(scenario, options, outcome, effort).map_err(message)?,
+        // The file of --output has the stacks of stalled programs. Without them, the verdict still stands.
+        None if args.output.is_some() => _ = search::stacks::add_to_stalls(scenario, options, outcome),
+        None => {}
     }
 
-    let message = |error: RunError| format!("error: {error}");
-    let remedy_trials = search::find_causes(scenario, options, outcome, effort(args)).map_err(message)?;
-    let answer = output.answer(scenario, outcome);
-
-    // A remedy takes up to four runs, so none is tried that nobody would see.
-    let causes = match remedy_trials {
-        RemedyTrials::Few if !has_other_reader => 1,
-        _ => account::outage::MAX_SHOWN,
-    };
-    remedy_trials.run(scenario, options, &mut outcome.report, causes).map_err(message)?;
-
     args.stacks.add(scenario, options, outcome)?;
-    Ok(answer)
+    Ok(output.answer(scenario, outcome))
 }
 
-/// Remedies for outages are worth their runs without being asked for only if a person reads the result.
-fn effort(args: &RunArgs) -> Effort {
-    if args.verify_remedy {
-        Effort::Unlimited
-    } else if (args.reports.json || args.reports.verbosity.quiet) && args.html.is_none() {
-        Effort::Causes
-    } else if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
-        Effort::Interactive
-    } else {
-        Effort::Remedies
+/// Returns the reruns whose results an output shows.
+fn effort(args: &RunArgs, run: &PreparedRun) -> Option<Effort> {
+    let has_film = args.html.is_some() || args.film.is_some() || args.svg.is_some();
+    // Scripts check their records with `replay --json`, which costs only the one run.
+    let is_check = args.is_replay && run.repetition.is_of_recorded_run();
+
+    match (args.reports.json, args.reports.verbosity.level()) {
+        _ if args.verify_remedy => Some(Effort::Unlimited),
+        _ if has_film => Some(Effort::Budgeted),
+        (true, _) if !is_check => Some(Effort::Budgeted),
+        (false, Verbosity::Verbose) => Some(Effort::Budgeted),
+        (false, Verbosity::Normal) => Some(Effort::Brief),
+        _ => args.reports.ci.any().then_some(Effort::Brief),
     }
 }
 

@@ -77,11 +77,11 @@ pub struct ExperimentReport {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Seen {
     Gone,
-    /// These seconds of an outage remain, which are under half of it.
+    /// These seconds of an outage remain, which are under half of it, or no longer break an invariant.
     Shortened(f64),
     /// No message fails, but the client waits for these seconds of the outage.
     OnlyWait(f64),
-    /// These seconds of an outage remain, which are at least half of it.
+    /// These seconds of an outage remain, which are at least half of it, or still break an invariant.
     Outage(f64),
     /// The finding has this many occurrences.
     Finding(u64),

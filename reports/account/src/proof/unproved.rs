@@ -6,7 +6,6 @@ use crate::{RunReport, Verdict};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Unproved {
-    LargeRun,
     Chaos,
     Programs,
     ApacheKafka,
@@ -39,7 +38,6 @@ impl Unproved {
         };
         let partly = |reason: &str| format!("Not every cause is proved, because {reason}");
         match self {
-            Unproved::LargeRun => costly("the run is large"),
             Unproved::Chaos => costly("chaos is meant to cause outages"),
             Unproved::Programs => costly("programs are slow to repeat"),
             Unproved::ApacheKafka => costly("Apache Kafka is slow to repeat"),
@@ -62,7 +60,9 @@ impl Unproved {
             Unproved::OutOfSync => {
                 "No proof was attempted for this replica. Expect its isr_size to get a proof.".to_owned()
             }
-            Unproved::Budget => partly("the number of reruns is limited. To make all, run it with --verify-remedy."),
+            Unproved::Budget => {
+                "Reruns have a budget, so a cause or a fix may be missing. To lift it, add --verify-remedy.".to_owned()
+            }
             Unproved::Interrupted => partly("the reruns were interrupted."),
             Unproved::Inconclusive => partly("some reruns ended early, or depended on chance."),
         }

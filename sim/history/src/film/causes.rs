@@ -228,7 +228,6 @@ impl<'a> Linker<'a> {
                     && !matches!((reason, &facts[*it].kind), (Reason::BrokerFenced, Kind::Registered { .. }))
             })
         };
-        let command = |tool| self.step(self.history.command(at, tool, &[]));
         let election = || self.step(self.history.election_command(at));
         match reason {
             Reason::BrokerFenced
@@ -246,7 +245,9 @@ impl<'a> Linker<'a> {
             Reason::LogDirFailure => self.fact_of(self.history.broken_disk(self.node(broker?)?, at)?),
             Reason::UncleanElection => of_broker().or_else(election).or(self.last(Key::Partition(partition))),
             Reason::PreferredElection => election(),
-            Reason::Reassignment => command("kafka-reassign-partitions"),
+            Reason::Reassignment => {
+                self.step(self.history.command(at, wire::ApiKey::AlterPartitionReassignments))
+            }
             _ => None,
         }
     }

@@ -2,6 +2,7 @@
 
 use account::Cause;
 use broker_core::event::{ChangeReason, PartitionState};
+use wire::ApiKey;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
@@ -50,10 +51,10 @@ impl RunHistory {
 
         let step = match reason {
             ChangeReason::PreferredElection => self.election_command(at),
-            ChangeReason::Reassignment => self.command(at, "kafka-reassign-partitions", &["--execute"]),
+            ChangeReason::Reassignment => self.command(at, ApiKey::AlterPartitionReassignments),
             ChangeReason::LogDirFailure => self.broken_disk(broker, at)?.step,
             ChangeReason::UncleanElection | ChangeReason::ConfigChange => {
-                let setting = self.command(at, "kafka-configs", &["--alter"]);
+                let setting = self.command(at, ApiKey::IncrementalAlterConfigs);
                 self.election_command(at).max(setting).max(repair(controller))
             }
             ChangeReason::AlterPartition if has_left => self.behind_lag(broker, leader?, at)?.step,
@@ -65,7 +66,7 @@ impl RunHistory {
 
     /// Returns the command that has asked for an election of a partition's leader at `at`.
     pub(crate) fn election_command(&self, at: SimTime) -> Option<StepId> {
-        self.command(at, "kafka-leader-election", &[]).filter(|step| self.steps[*step].at + TOOL_TIME >= at)
+        self.command(at, ApiKey::ElectLeaders).filter(|step| self.steps[*step].at + TOOL_TIME >= at)
     }
 
     /// Returns the step that has removed the last obstacle between two processes during a wait.

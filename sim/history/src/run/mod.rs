@@ -3,6 +3,7 @@
 
 mod chain;
 mod changes;
+mod commands;
 mod events;
 mod expiries;
 mod faults;
@@ -22,9 +23,10 @@ use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode};
-use world::{FaultKind, ProcId, SimTime, World};
+use world::{FaultKind, ProcId, SentRequests, SimTime, World};
 
 pub(crate) use chain::Chain;
+pub(crate) use commands::Invocation;
 use expiries::Expiries;
 pub use expiries::Timeouts;
 pub(crate) use faults::a_request;
@@ -49,6 +51,8 @@ pub(crate) type StepId = usize;
 pub struct RunHistory {
     /// The steps that changed something.
     pub(crate) steps: Vec<StepRecord>,
+    /// The commands that may send further requests.
+    running_commands: Vec<(StepId, ProcId)>,
     /// Indexed by process id.
     processes: Vec<ProcessHistory>,
     nobody: ProcessHistory,
@@ -89,7 +93,9 @@ pub(crate) struct StepRecord {
     /// Its line in the timeline.
     pub text: String,
     /// The arguments of a command.
-    pub words: Vec<String>,
+    words: Vec<String>,
+    /// What a command has sent.
+    requests: SentRequests,
     /// The settings that a `start` changes.
     pub settings: Vec<String>,
     /// Whether a `start` gives its process another address.
@@ -319,9 +325,7 @@ impl RunHistory {
 
     /// Records a step of a session, which has no place in a file.
     pub fn add_session_step(&mut self, at: SimTime, verb: VerbKind, text: &str) {
-        if let Some(record) = self.push_step(at, verb, text) {
-            record.words.extend(text.split_whitespace().map(str::to_owned));
-        }
+        self.push_step(at, verb, text);
     }
 
     /// Returns true if steps with this verb are kept.
@@ -335,14 +339,17 @@ impl RunHistory {
             return None;
         }
         self.intercepts.extend((verb == VerbKind::Intercept).then_some(self.steps.len()));
-        let (place, words, settings, has_address) = Default::default();
-        self.steps.push(StepRecord { place, at, verb, text: text.to_owned(), words, settings, has_address });
+        self.steps.push(StepRecord {
+            place: CausingStep::default(),
+            at,
+            verb,
+            text: text.to_owned(),
+            words: Vec::new(),
+            requests: SentRequests::default(),
+            settings: Vec::new(),
+            has_address: false,
+        });
         self.steps.last_mut()
-    }
-
-    /// Returns the last command up to a time whose tool begins with `tool`, and whose arguments name all of `parts`.
-    pub(crate) fn command(&self, until: SimTime, tool: &str, parts: &[&str]) -> Option<StepId> {
-        self.steps.iter().rposition(|step| step.at <= until && is_command(&step.words, tool, parts))
     }
 
     /// Records that the steps are over. What happens to processes from now on is the runner's doing.
@@ -468,10 +475,4 @@ pub(crate) fn seconds(at: SimTime) -> f64 {
 /// step at 7.75 s would be printed as 7.7 s in a chain, and as 7.8 s in its proof.
 pub fn step_seconds_since(origin: SimTime, at_seconds: f64) -> f64 {
     ((at_seconds * 1e9).round() - origin.0 as f64).max(0.0) / 1e9
-}
-
-/// Returns true if `words` call a tool, and name all of `parts` as an option, a value or a setting.
-pub(crate) fn is_command(words: &[String], tool: &str, parts: &[&str]) -> bool {
-    let names = |part: &str| words.iter().any(|word| word.split(['=', ',']).any(|it| it == part));
-    words.first().is_some_and(|first| first.starts_with(tool)) && parts.iter().all(|part| names(part))
 }

@@ -9,100 +9,98 @@
 pub(crate) mod effect;
 pub mod explanation;
 
-use account::{ExplanationReport, RunReport, ViolationReport};
+use account::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
 use checkers::{Detail, ExemptionKind, Subject};
-use scenario::{Scenario, Verb};
+use scenario::{ClusterId, Scenario, Verb};
 use sim::observer::recording::{Recording, Watch};
+use sim::runner::RunError;
 use sim::runner::environment::capabilities::any_verb;
-use sim::runner::{self, RunError, RunOptions};
+use world::SimTime;
 
-use crate::trial::{Budget, TRIAL_RATIO, Trials};
+use crate::trial::{Remedy, Trials};
 use explanation::Context;
 
-/// Maximum number of findings to explain for a run. Further ones nearly always have the same cause.
+/// Each recording slows the replay down. Further violations nearly always have the same cause as one of these.
 const MAX_EXPLAINED: usize = 8;
-/// The virtual time for all trials together, as a multiple of the run's length. The run and its replay add two more.
-const TOTAL_RATIO: f64 = 7.0;
 
-/// Adds explanations of a run's findings to its report. Remedies are tried until one helps or the time budget
-/// is spent; `unlimited` removes the budget.
-pub fn explain(
-    scenario: &Scenario,
-    options: &RunOptions,
+/// Adds explanations to the first of the violations in `order`, which has indexes in `findings`.
+pub(crate) fn explain(
+    trials: &mut Trials<'_>,
     findings: &[Finding],
+    order: &[usize],
+    origin: SimTime,
     report: &mut RunReport,
-    unlimited: bool,
 ) -> Result<(), RunError> {
-    // The findings about programs are the last ones, and have their explanations already.
-    let unexplained = findings.iter().take_while(|f| !matches!(f.violation.detail, Detail::Program { .. }));
-    let explained = &findings[..unexplained.count().min(MAX_EXPLAINED)];
+    let scenario = trials.scenario;
+    let unexplained = order.iter().copied().filter(|index| !is_of_program(&findings[*index]));
+    let explained: Vec<usize> = unexplained.take(MAX_EXPLAINED).collect();
     if explained.is_empty() {
         return Ok(());
     }
-    // Remedies apply to the scenario as resolved for this seed.
-    let scenario = &runner::drawn(scenario, options)?;
-    let cluster_of = |violation: &ViolationReport| {
-        violation
-            .cluster
-            .as_ref()
-            .and_then(|name| scenario.cluster_named(name))
-            .unwrap_or(&scenario.cluster)
-            .id
+
+    let recording = |index: &usize| {
+        Recording::new(watched(&findings[*index]))
+            .in_cluster(cluster_of(scenario, &report.violations[*index]))
     };
-    let recordings = explained.iter().zip(&report.violations);
-    let recordings = recordings
-        .map(|(finding, violation)| Recording::new(watched(finding)).in_cluster(cluster_of(violation)))
-        .collect();
-    let handle = options.handle.clone();
-    handle.iter().for_each(|handle| handle.begin_trial());
-    let replay =
-        runner::run(scenario, &RunOptions { recordings, handle, ..RunOptions::of_seed(options.seed) })?;
-    if replay.report.verdict == account::Verdict::Interrupted {
-        return Ok(());
-    }
-    let mut explanations = Vec::new();
-    let mut trials = Trials::new(options, report, budget(scenario, report, unlimited));
-    for ((finding, recording), violation) in explained.iter().zip(&replay.recordings).zip(&report.violations)
-    {
-        let scenario = &scenario.seen_from(recording.cluster);
+    let Some(recordings) = trials.replay(explained.iter().map(recording).collect())? else { return Ok(()) };
+
+    for (index, recording) in explained.into_iter().zip(&recordings) {
+        let finding = &findings[index];
         let explanation = explanation::build(&Context {
             violation: &finding.violation,
             found_at: finding.at,
-            origin: replay.origin,
-            acks: acks(scenario, finding),
+            origin,
+            acks: acks(&scenario.seen_from(recording.cluster), finding),
             recording,
         });
-        // A remedy that was tried for another finding costs nothing, so it comes first.
-        let mut remedies: Vec<_> = trials.tried().cloned().collect();
-        remedies.extend(crate::remedy::finding::candidates(scenario, finding));
-        if let Some(invariant) = report.invariant_of(violation) {
-            remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
-        }
-        let helps = |trial: &RunReport| effect::prevents(scenario, violation, report, trial).then_some(());
-        let remedy = trials.first_effective(scenario, remedies, helps);
-        let remedy = remedy.map(|(remedy, ())| trials.describe(remedy, true));
-        let text = scenario.secrets.hide_known(&explanation.text).into_owned();
+
+        let violation = &mut report.violations[index];
+        violation.explanation = scenario.secrets.hide_known(&explanation.text).into_owned();
         let summary = scenario.secrets.hide_known(&explanation.summary).into_owned();
-        explanations.push((text, ExplanationReport { summary, rows: explanation.rows, remedy }));
-    }
-    for (violation, (text, explanation)) in report.violations.iter_mut().zip(explanations) {
-        (violation.explanation, violation.analysis) = (text, Some(explanation));
+        violation.analysis = Some(ExplanationReport { summary, rows: explanation.rows, remedy: None });
     }
     Ok(())
+}
+
+/// Returns true if a finding has its explanation and its advice already, since the checkers of programs give both.
+pub(crate) fn is_of_program(finding: &Finding) -> bool {
+    matches!(finding.violation.detail, Detail::Program { .. })
+}
+
+/// Returns the first change with which all of `violations` are gone. The first of them is the report of `finding`.
+pub(crate) fn remedy(
+    trials: &mut Trials<'_>,
+    finding: &Finding,
+    violations: &[ViolationReport],
+) -> Option<RemedyReport> {
+    let original = trials.original;
+    let scenario = &trials.scenario.seen_from(cluster_of(trials.scenario, &violations[0]));
+
+    let mut remedies = crate::remedy::finding::candidates(scenario, finding);
+    if let Some(invariant) = original.invariant_of(&violations[0]) {
+        remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
+    }
+    // A remedy that was tried for another finding costs nothing. One that fits this finding too comes first.
+    let is_tried = |remedy: &Remedy| trials.tried().any(|tried| tried.settings == remedy.settings);
+    remedies.sort_by_key(|remedy| !is_tried(remedy));
+    remedies.extend(trials.tried().cloned());
+
+    let helps = |trial: &RunReport| effect::prevents(scenario, violations, original, trial).then_some(());
+    let (remedy, ()) = trials.first_effective(scenario, remedies, helps)?;
+    Some(trials.describe(remedy, true))
+}
+
+fn cluster_of(scenario: &Scenario, violation: &ViolationReport) -> ClusterId {
+    let named = violation.cluster.as_ref().and_then(|name| scenario.cluster_named(name));
+    named.unwrap_or(&scenario.cluster).id
 }
 
 /// The events behind a broken invariant are those of the partition that has broken it.
 fn watched(Finding { violation, .. }: &Finding) -> Watch {
     let partition = violation.partition().map(|it| Subject::Partition(it.topic.to_string(), it.partition));
     Watch { subject: partition.unwrap_or_else(|| violation.subject.clone()), offset: violation.offset }
-}
-
-fn budget(scenario: &Scenario, report: &RunReport, unlimited: bool) -> Budget {
-    // A virtual second of a program costs hundreds of times as much as one of the cluster.
-    let ratio = if scenario.programs().next().is_some() { TRIAL_RATIO } else { TOTAL_RATIO };
-    if unlimited { Budget::Unlimited } else { Budget::VirtualSeconds(ratio * report.virtual_seconds) }
 }
 
 /// Returns the `acks` of the producer of a finding's message, or of the topic's producers if they all have the same.

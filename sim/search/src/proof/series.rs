@@ -1,22 +1,21 @@
 //! Chooses the experiments for one symptom, and lists them in its proof. It draws no conclusion of its own.
 //!
-//! 1. Each fault is left out alone, or only the likeliest if there are many.
+//! 1. Each fault is left out alone, or only the likeliest if there are many. Those that the run's evidence names are first.
 //! 2. All faults that are not known to be needed are left out together. If that prevents the symptom, a smallest such
 //!    set is sought among them, and this step is repeated. It finds faults that replace each other, such as wipes of
 //!    which any two are fatal.
 //! 3. Further experiments test what the sentences could add: whether a fault is enough, whether a repair has set an
 //!    outage off, and whether later faults cause a finding again.
-
-use std::sync::Arc;
+//!
+//! With [`Depth::Cause`], the series ends as soon as it has a cause.
 
 use account::proof::{ExperimentReport, ProofStep, ProofStepKind, StepSet};
 use account::{Proof, RunReport};
-use checkers::suite::Finding;
 use scenario::Scenario;
-use sim::runner::experiment::{ExecutedStep, Experiment, StepLog, Timing};
+use sim::runner::experiment::{ExecutedStep, Experiment, Timing};
 
 use super::names::ExperimentRequest;
-use super::smallest::smallest_set;
+use super::smallest::{TRIED_ALONE, smallest_set};
 use super::suspects::{self, FEW_FAULTS, Suspect};
 use super::symptom::Symptom;
 use crate::trial::Trials;
@@ -24,48 +23,50 @@ use crate::trial::Trials;
 /// The number of other timings in which a doubtful suspect must matter too. Chance passes each at most one time in four.
 const OTHER_TIMINGS: u64 = 3;
 
-/// What the experiments on all symptoms of a run share.
-pub(super) struct Bench<'a> {
-    pub scenario: &'a Scenario,
-    /// In the order of the report's violations.
-    pub findings: &'a [Finding],
-    pub log: Arc<StepLog>,
-    pub trials: Trials<'a>,
+/// How far a proof goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// It has a step without which the symptom is gone, or shows that no fault is needed.
+    Cause,
+    /// It also tests all other faults, and what its further sentences say.
+    Full,
 }
 
 /// The experiments on one symptom.
 struct Series<'a, 'b> {
-    bench: &'a mut Bench<'b>,
+    trials: &'a mut Trials<'b>,
     symptom: Symptom<'a>,
     original: &'a RunReport,
     /// The likeliest first.
     suspects: Vec<Suspect>,
     /// The faults after the symptom. They cannot have caused it, but can cause its like in an experiment.
     later: Vec<usize>,
-    /// The seconds at which experiments may end.
-    until: Option<f64>,
     proof: Proof,
 }
 
-impl Bench<'_> {
-    /// Returns `None` if the experiments that the budget allows show nothing. They may end at `until`, in seconds.
-    pub fn prove(&mut self, symptom: Symptom<'_>, original: &RunReport, until: Option<f64>) -> Option<Proof> {
-        let clues = symptom.clues(original);
-        let suspects = suspects::ranked(&self.log, &clues);
-        let later = suspects::faults_after(&self.log, clues.until_seconds);
+/// Returns `None` if the experiments that the budget allows show nothing. `original` has the symptom, and supplies the
+/// clues.
+pub(crate) fn prove(
+    trials: &mut Trials<'_>,
+    symptom: Symptom<'_>,
+    original: &RunReport,
+    depth: Depth,
+) -> Option<Proof> {
+    let clues = symptom.clues(original);
+    let suspects = suspects::ranked(&trials.log, &clues);
+    let later = suspects::faults_after(&trials.log, clues.until_seconds);
 
-        // An audit or a test of the library is repeated by a command that knows no experiments.
-        let run_command = original.run_command().map(str::to_owned);
-        let mut proof = Proof { symptom: symptom.kind(), run_command, ..Proof::default() };
-        // A wait is told from later ones by its time.
-        if symptom.counts_at_any_time() {
-            proof.later_faults = later.iter().map(|index| self.log.steps[*index].name.clone()).collect();
-        }
-
-        let mut series = Series { bench: self, symptom, original, suspects, later, until, proof };
-        series.run();
-        series.proof.concluded()
+    // An audit or a test of the library is repeated by a command that knows no experiments.
+    let run_command = original.run_command().map(str::to_owned);
+    let mut proof = Proof { symptom: symptom.kind(), run_command, ..Proof::default() };
+    // A wait is told from later ones by its time.
+    if symptom.counts_at_any_time() {
+        proof.later_faults = later.iter().map(|index| trials.log.steps[*index].name.clone()).collect();
     }
+
+    let mut series = Series { trials, symptom, original, suspects, later, proof };
+    series.run(depth);
+    series.proof.concluded()
 }
 
 fn kind_of_fault(executed: &ExecutedStep, scenario: &Scenario) -> ProofStepKind {
@@ -86,17 +87,34 @@ fn kind_of_fault(executed: &ExecutedStep, scenario: &Scenario) -> ProofStepKind 
 }
 
 impl Series<'_, '_> {
-    fn run(&mut self) {
+    fn run(&mut self, depth: Depth) {
         let faults: Vec<usize> = self.suspects.iter().map(Suspect::index).collect();
         for fault in &faults {
-            self.add_step(*fault, kind_of_fault(&self.bench.log.steps[*fault], self.bench.scenario));
+            self.add_step(*fault, kind_of_fault(&self.trials.log.steps[*fault], self.trials.scenario));
         }
 
-        self.try_each_alone(if faults.len() <= FEW_FAULTS { &faults } else { &faults[..1] });
+        let named = self.suspects.iter().take(FEW_FAULTS).take_while(|it| it.is_named()).count();
+        let alone = if faults.len() <= FEW_FAULTS { faults.len() } else { named.max(TRIED_ALONE) };
+        self.try_each_alone(&faults[..named]);
+        for fault in &faults[named..alone] {
+            // With many faults, a cause ends this too. The rest is tried together, which takes fewer experiments.
+            if (depth == Depth::Cause || alone < faults.len()) && !self.needs().is_empty() {
+                break;
+            }
+            self.try_each_alone(&[*fault]);
+        }
+        if depth == Depth::Cause && !self.needs().is_empty() {
+            return;
+        }
+
         self.try_the_rest_together(&faults);
         // An expectation may need one fault and be spoilt by another, so that it is also unmet without all of them.
         if matches!(self.symptom, Symptom::Failure(_)) && self.needs().is_empty() {
             self.try_each_alone(&faults);
+        }
+
+        if depth == Depth::Cause && !self.needs().is_empty() {
+            return;
         }
 
         self.try_whether_each_is_enough(&faults);
@@ -159,12 +177,12 @@ impl Series<'_, '_> {
 
     /// A fault may only have prepared an outage, as a kill does for a broker that floods the network when it returns.
     fn try_triggers(&mut self) {
-        let Symptom::Outage(outage) = self.symptom else { return };
+        let Symptom::Outage(outage, _) = self.symptom else { return };
         let mut causes = self.needs().concat();
         let last_needed = causes.iter().copied().max();
         causes.extend(self.proof.conclusion().untested);
 
-        let triggers = suspects::triggers(self.bench.scenario, &self.bench.log, outage, &causes);
+        let triggers = suspects::triggers(self.trials.scenario, &self.trials.log, outage, &causes);
         let is_open = |step: &usize| Some(*step) > last_needed && !self.proof.steps.contains_key(step);
         for step in triggers.into_iter().rev().filter(is_open).take(FEW_FAULTS).collect::<Vec<_>>() {
             self.add_step(step, ProofStepKind::Trigger);
@@ -177,7 +195,7 @@ impl Series<'_, '_> {
     }
 
     fn add_step(&mut self, index: usize, kind: ProofStepKind) {
-        let executed = &self.bench.log.steps[index];
+        let executed = &self.trials.log.steps[index];
         self.proof
             .steps
             .insert(index, ProofStep { name: executed.name.clone(), cause: executed.cause.clone(), kind });
@@ -208,12 +226,12 @@ impl Series<'_, '_> {
         let later = self.later.iter().filter(|_| omits_later_faults);
         let omitted: Vec<usize> = without.iter().chain(later).copied().collect();
         assert!(omitted.is_sorted(), "later faults follow all suspects");
-        let experiment = Experiment { original: self.bench.log.clone(), omitted, timing };
+        let experiment = Experiment { original: self.trials.log.clone(), omitted, timing };
 
         let next_fault = self.later.first().filter(|_| !self.symptom.counts_at_any_time());
-        let next_fault = next_fault.map(|index| self.bench.log.steps[*index].place().at_seconds);
-        let scenario = self.bench.scenario;
-        let trial = self.bench.trials.without(scenario, &experiment, self.until)?;
+        let next_fault = next_fault.map(|index| self.trials.log.steps[*index].place().at_seconds);
+        let scenario = self.trials.scenario;
+        let trial = self.trials.without(&experiment, self.symptom.horizon())?;
         let seen = self.symptom.seen_in(trial, self.original, next_fault, scenario);
         let occurs = seen.occurs();
 

@@ -1,7 +1,7 @@
 //! Finds a smallest set of faults without which a symptom does not occur, in few experiments.
 
 /// The number of suspects that are tried alone before the search bisects. The cause is nearly always among them.
-const TRIED_ALONE: usize = 3;
+pub(super) const TRIED_ALONE: usize = 3;
 
 /// Returns a set of `suspects` that `prevents` accepts and from which none can be dropped, or an empty set if omitting
 /// all of them does not prevent the symptom. Earlier suspects are preferred, and there must be one.

@@ -3,12 +3,13 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use account::{CausingStep, OutageReport};
+use account::{CausingStep, KeyEventRow, OutageReport};
 use history::run::HARMFUL_DELAY;
 use scenario::{ClientKind, Heal, Scenario, Verb, VerbKind};
 use sim::runner::experiment::{Ending, ExecutedStep, StepLog};
-use world::FaultKind;
+use wire::ApiKey;
 use world::intercept::Action;
+use world::{FaultKind, SentRequests};
 
 /// The number of faults up to which each is left out alone.
 pub(super) const FEW_FAULTS: usize = 8;
@@ -17,6 +18,7 @@ pub(super) const FEW_FAULTS: usize = 8;
 const AT_ONCE: f64 = 0.25;
 
 /// What is known about a symptom before any experiment.
+#[derive(Default)]
 pub(super) struct Clues<'a> {
     /// No later step can be a cause.
     pub until_seconds: f64,
@@ -24,6 +26,8 @@ pub(super) struct Clues<'a> {
     pub onset_seconds: Option<f64>,
     /// The steps at which its chains of causes end, the main one first.
     pub roots: Vec<&'a CausingStep>,
+    /// The key events of its explanation, among which are the faults behind a loss.
+    pub rows: Vec<&'a KeyEventRow>,
     /// The processes in its explanation.
     pub actors: Vec<&'a str>,
 }
@@ -39,7 +43,7 @@ enum Harm {
 /// A step that may be a cause. The order of the fields puts the most likely one first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Suspect {
-    /// Its position in [`Clues::roots`], or `usize::MAX`.
+    /// Its position in [`Clues::roots`], which the steps in [`Clues::rows`] follow, or `usize::MAX`.
     root: usize,
     only_delays: bool,
     is_bystander: bool,
@@ -55,10 +59,15 @@ impl Suspect {
         self.index.0
     }
 
+    /// Returns true if the evidence of the run names the step.
+    pub fn is_named(&self) -> bool {
+        self.root != usize::MAX
+    }
+
     /// Returns true if no known mechanism leads from the step to the symptom, so that it may matter by chance. Among
     /// many bystanders, one is likely to. Among few, one that matters is rather a voter or a replica that is missed.
     pub fn is_doubtful(&self) -> bool {
-        let has_mechanism = self.root != usize::MAX || (self.is_at_onset && !self.is_bystander);
+        let has_mechanism = self.is_named() || (self.is_at_onset && !self.is_bystander);
         !has_mechanism && (self.only_delays || (self.is_bystander && self.is_one_of_many))
     }
 }
@@ -70,7 +79,12 @@ pub(super) fn ranked(log: &StepLog, clues: &Clues<'_>) -> Vec<Suspect> {
     let is_in_time = |step: &&Arc<ExecutedStep>| !is_after(step, clues.until_seconds);
     let mut suspects = Vec::new();
     for (index, executed) in log.steps[..count].iter().take_while(is_in_time).enumerate() {
+        let is_its_row = |row: &&KeyEventRow| {
+            row.event == executed.cause.text
+                && (row.at_seconds - executed.place().at_seconds).abs() < CausingStep::ROUNDING
+        };
         let root = clues.roots.iter().position(|root| root.is_at(executed.place()));
+        let root = root.or_else(|| clues.rows.iter().any(is_its_row).then_some(clues.roots.len()));
         let Some(harm) = harm(executed, &log.steps[index..]).or(root.map(|_| Harm::Delays)) else { continue };
         let mut names = executed.targets.iter().flat_map(|(_, names)| names);
         suspects.push(Suspect {
@@ -102,7 +116,7 @@ fn is_after(step: &ExecutedStep, seconds: f64) -> bool {
     step.place().at_seconds > seconds + CausingStep::ROUNDING
 }
 
-pub(super) fn is_fault(step: &ExecutedStep) -> bool {
+pub(crate) fn is_fault(step: &ExecutedStep) -> bool {
     harm(step, &[]).is_some()
 }
 
@@ -125,7 +139,7 @@ pub(super) fn triggers(
             let mut names = executed.targets.iter().flat_map(|(_, names)| names);
             names.all(|name| scenario.cluster_of_node(name).is_some() || is_rival(name))
         }
-        Verb::Command(command) => is_of_producer && command.words[0].ends_with("perf-test"),
+        Verb::Command(_) => is_of_producer && is_traffic(executed.requests),
         _ => false,
     };
 
@@ -181,7 +195,7 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
         later.iter().take_while(|it| it.place().at_seconds < soon).any(|it| it.step.verb.kind() == repair)
     };
     Some(match &executed.step.verb {
-        Verb::Command(command) if changes_cluster(&command.words) => Harm::Interrupts,
+        Verb::Command(_) if alters_cluster(executed.requests) => Harm::Interrupts,
         verb if !verb.injects_fault() && !executed.reconfigures() => return None,
         Verb::Wipe(_) | Verb::Restore(_) | Verb::PowerOff(..) => Harm::DestroysData,
         Verb::Link(_) | Verb::Clock(_) | Verb::Reset(_) => Harm::Delays,
@@ -193,28 +207,22 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
     })
 }
 
-/// Returns true for a `kafka-*` command that changes or removes something that exists.
-fn changes_cluster(words: &[String]) -> bool {
-    const ACTIONS: [&str; 18] = [
-        "kafka-leader-election",
-        "kafka-delete-records",
-        "--alter",
-        "--add",
-        "--remove",
-        "--delete",
-        "--delete-offsets",
-        "--execute",
-        "--cancel",
-        // It removes the throttles of a move that is complete.
-        "--verify",
-        "abort",
-        "forceTerminateTransaction",
-        "add-controller",
-        "remove-controller",
-        "unregister",
-        "upgrade",
-        "downgrade",
-        "disable",
-    ];
-    words.iter().any(|word| ACTIONS.contains(&word.as_str()))
+/// Returns true if a command has written or read messages.
+fn is_traffic(requests: SentRequests) -> bool {
+    use ApiKey::{ConsumerGroupHeartbeat, Fetch, JoinGroup, Produce};
+    [Produce, Fetch, JoinGroup, ConsumerGroupHeartbeat].into_iter().any(|api| requests.contains(api))
+}
+
+/// Returns true if a command has sent a request that can change something. Traffic and new topics do not count: without
+/// them there would be nothing to lose or to wait for.
+fn alters_cluster(requests: SentRequests) -> bool {
+    use ApiKey::*;
+    let only_reads = |api: ApiKey| {
+        api.name().contains("Describe")
+            || api.name().starts_with("List")
+            || matches!(api, ApiVersions | SaslHandshake | SaslAuthenticate | Metadata | FindCoordinator)
+            || matches!(api, OffsetFetch | OffsetForLeaderEpoch)
+    };
+    let alters = |api: ApiKey| !only_reads(api) && api != CreateTopics;
+    !is_traffic(requests) && requests.iter().any(alters)
 }

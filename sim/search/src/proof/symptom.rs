@@ -14,6 +14,8 @@ use crate::trial::Trial;
 
 /// The seconds by which a wait or a refusal may move in another run and still be the same one.
 pub(crate) const SLACK: f64 = 5.0;
+/// The seconds by which another run may put off a finding. The longest usual wait is a group's session of 45 s.
+const LATE_FINDING: f64 = 60.0;
 /// Crashes or resets of one subject within this many seconds are one incident, and move together.
 const ONE_INCIDENT: f64 = 1.0;
 /// The share of an outage that another one in its time must reach to count as it. A long one often hides short ones.
@@ -24,9 +26,10 @@ const SHORT_REFUSAL: f64 = 2.0;
 pub(crate) const NO_TIME: f64 = 0.05;
 
 #[derive(Clone, Copy)]
-pub(super) enum Symptom<'a> {
+pub(crate) enum Symptom<'a> {
     Finding(&'a ViolationReport, &'a Finding),
-    Outage(&'a OutageReport),
+    /// With the violations of the invariants that it breaks. It counts as long as one of them is broken.
+    Outage(&'a OutageReport, &'a [ViolationReport]),
     /// An unmet expectation, or a cluster that did not recover.
     Failure(&'a RunFailure),
 }
@@ -36,7 +39,7 @@ impl<'a> Symptom<'a> {
         match self {
             Symptom::Finding(finding, _) if finding.invariant().is_some() => ProvedSymptom::BrokenInvariant,
             Symptom::Finding(finding, _) => ProvedSymptom::Finding(finding.subject.clone()),
-            Symptom::Outage(_) => ProvedSymptom::Outage,
+            Symptom::Outage(..) => ProvedSymptom::Outage,
             Symptom::Failure(RunFailure::Expectation(_)) => ProvedSymptom::UnmetExpectation,
             Symptom::Failure(_) => ProvedSymptom::NoRecovery,
         }
@@ -46,12 +49,25 @@ impl<'a> Symptom<'a> {
     pub fn counts_at_any_time(self) -> bool {
         match self {
             Symptom::Finding(..) => true,
-            Symptom::Outage(outage) => is_event(outage),
+            Symptom::Outage(outage, _) => is_event(outage),
             Symptom::Failure(_) => false,
         }
     }
 
-    pub fn clues(self, original: &'a RunReport) -> Clues<'a> {
+    /// Returns the seconds after which an experiment has nothing more to show.
+    pub fn horizon(self) -> Option<f64> {
+        match self {
+            Symptom::Finding(finding, found) => {
+                Some(finding.at_seconds + messages::delay_of_first(found) + LATE_FINDING)
+            }
+            // A message that still waits when a run is cut off may yet fail, and an event may only have been put off.
+            Symptom::Outage(outage, _) if outage.kind == OutageKind::Refused || is_event(outage) => None,
+            Symptom::Outage(outage, _) => Some(outage.to_seconds + SLACK),
+            Symptom::Failure(_) => None,
+        }
+    }
+
+    pub(super) fn clues(self, original: &'a RunReport) -> Clues<'a> {
         match self {
             Symptom::Finding(finding, found) => {
                 let related = || original.violations.iter().filter(|other| other.subject == finding.subject);
@@ -64,15 +80,17 @@ impl<'a> Symptom<'a> {
                     until_seconds: finding.at_seconds + messages::delay_of_first(found),
                     onset_seconds: None,
                     roots: causes.flat_map(|cause| &cause.step).collect(),
+                    rows: rows.clone().collect(),
                     actors: rows.map(|row| row.actor.as_str()).chain(actors).collect(),
                 }
             }
-            Symptom::Outage(outage) => {
+            Symptom::Outage(outage, _) => {
                 let causes = || outage.causes().iter().chain(outage.phases.iter().flat_map(|it| &it.causes));
                 Clues {
                     until_seconds: outage.to_seconds,
                     onset_seconds: Some(outage.from_seconds),
                     roots: causes().filter_map(|cause| cause.step.as_ref()).collect(),
+                    rows: Vec::new(),
                     actors: causes().filter_map(|cause| cause.actor.as_deref()).collect(),
                 }
             }
@@ -82,7 +100,7 @@ impl<'a> Symptom<'a> {
                 let causes =
                     proofs.flat_map(|proof| &proof.faults).chain(&original.unsettled.causes).chain(chains);
                 let roots = causes.filter_map(|cause| cause.step.as_ref()).collect();
-                Clues { until_seconds: f64::INFINITY, onset_seconds: None, roots, actors: Vec::new() }
+                Clues { until_seconds: f64::INFINITY, roots, ..Clues::default() }
             }
         }
     }
@@ -104,12 +122,19 @@ impl<'a> Symptom<'a> {
         let (seen, could_occur) = match self {
             Symptom::Finding(finding, found) => {
                 let seen = rest_of_finding(finding, found, trial, original, scenario);
-                (seen, is_complete && is_measured(finding, report))
+                let has_passed = self.horizon().is_some_and(|horizon| report.virtual_seconds >= horizon)
+                    && report.ledger.accounts.iter().all(|account| account.balance.unchecked.is_empty());
+                (seen, (is_complete || has_passed) && is_measured(finding, report))
             }
-            Symptom::Outage(outage) => {
+            Symptom::Outage(outage, invariants) => {
                 let mut others = counterparts(outage, report, original, next_fault);
                 others.retain(|other| !is_elsewhere(outage, other, scenario));
-                (rest_of_outage(outage, &others), is_complete || report.virtual_seconds >= outage.to_seconds)
+                let seen = match invariants {
+                    [] => rest_of_outage(outage, &others),
+                    _ => rest_of_breach(outage, invariants, &others, report),
+                };
+                let has_passed = is_complete || report.virtual_seconds >= outage.to_seconds;
+                (seen, has_passed && invariants.iter().all(|invariant| is_measured(invariant, report)))
             }
             Symptom::Failure(failure) => {
                 (rest_of_failure(failure, trial.failure.as_ref(), &scenario.secrets), trial.failure.is_none())
@@ -260,6 +285,24 @@ fn rest_of_outage(outage: &OutageReport, counterparts: &[&OutageReport]) -> Seen
         OutageKind::Refused if !recurs => Seen::OnlyWait(seconds),
         _ if seconds < SAME_SHARE * outage.seconds() => Seen::Shortened(seconds),
         _ => Seen::Outage(seconds),
+    }
+}
+
+/// Judges an outage by the invariants that it breaks, since their bounds say how much of it is too much.
+fn rest_of_breach(
+    outage: &OutageReport,
+    invariants: &[ViolationReport],
+    counterparts: &[&OutageReport],
+    trial: &RunReport,
+) -> Seen {
+    let breaks_again = |found: &ViolationReport| {
+        let is_in_time = is_event(outage) || found.at_seconds <= outage.to_seconds + SLACK;
+        is_in_time && invariants.iter().any(|known| known.invariant() == found.invariant())
+    };
+    match remaining_seconds(outage, counterparts) {
+        seconds if trial.violations.iter().any(breaks_again) => Seen::Outage(seconds),
+        seconds if seconds < NO_TIME => Seen::Gone,
+        seconds => Seen::Shortened(seconds),
     }
 }
 

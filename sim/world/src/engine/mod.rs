@@ -16,6 +16,7 @@ pub mod process;
 pub mod program;
 pub(crate) mod refusals;
 pub mod runtime;
+pub(crate) mod sent_requests;
 mod slow_disk;
 pub mod step;
 #[cfg(test)]

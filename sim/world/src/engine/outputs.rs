@@ -19,7 +19,10 @@ impl World {
         let mut items = std::mem::take(&mut self.procs[p as usize].client_out.items);
         for output in items.drain(..) {
             match output {
-                ClientOutput::Send { conn, frame } => self.send(p, conn, frame),
+                ClientOutput::Send { conn, frame } => {
+                    self.procs[p as usize].sent_requests.add(&frame);
+                    self.send(p, conn, frame);
+                }
                 ClientOutput::Event(event) => self.emit(Some(ProcId(p)), SimEventKind::Client(event)),
                 ClientOutput::Connect { conn, to, tls: None } => self.connect(p, conn, &to),
                 ClientOutput::Connect { tls: Some(_), .. } => {

@@ -422,6 +422,7 @@ pub(super) struct Proc {
     pub timers: Vec<SimTime>,
     pub timer_pending: bool,
     pub exit_code: Option<i32>,
+    pub sent_requests: crate::SentRequests,
     /// Number of times that the disk was wiped.
     pub wiped: u32,
     /// The real processor time of all incarnations of a program, if the run limits it.
@@ -457,6 +458,7 @@ impl Proc {
             timers: Vec::new(),
             timer_pending: false,
             exit_code: None,
+            sent_requests: crate::SentRequests::default(),
             wiped: 0,
             processor_nanos: 0,
             state_dir: None,

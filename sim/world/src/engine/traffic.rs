@@ -43,12 +43,16 @@ impl Traffic {
 
 /// An output of a node or a client.
 pub(super) trait TrafficOutput: Sized {
+    const IS_OF_CLIENT: bool;
+
     fn is_traffic(&self) -> bool;
     fn take_frame(&mut self) -> Option<(ConnId, Rope)>;
     fn lists<'a>(proc: &'a mut Proc, traffic: &'a mut Traffic) -> (&'a mut Vec<Self>, &'a mut Vec<Self>);
 }
 
 impl TrafficOutput for Output {
+    const IS_OF_CLIENT: bool = false;
+
     fn is_traffic(&self) -> bool {
         matches!(
             self,
@@ -67,6 +71,8 @@ impl TrafficOutput for Output {
 }
 
 impl TrafficOutput for ClientOutput {
+    const IS_OF_CLIENT: bool = true;
+
     fn is_traffic(&self) -> bool {
         use ClientEvent::{BatchAcked, BatchSent, MessagesMade, Polled, RecordsBuffered};
         matches!(
@@ -106,7 +112,12 @@ impl World {
         let mut outputs = std::mem::replace(outputs, std::mem::take(spare));
         for output in &mut outputs {
             match output.take_frame() {
-                Some((conn, frame)) => self.send(p, conn, frame),
+                Some((conn, frame)) => {
+                    if O::IS_OF_CLIENT {
+                        self.procs[p as usize].sent_requests.add(&frame);
+                    }
+                    self.send(p, conn, frame);
+                }
                 None if self.events_wanted => self.traffic.source = Some((ProcId(p), self.now)),
                 None => {}
             }

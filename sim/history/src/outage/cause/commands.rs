@@ -2,50 +2,55 @@
 
 use account::{CauseKind, Setting, VerbKind};
 use scenario::ClientKind;
+use wire::ApiKey;
 use world::SimTime;
 
 use super::{Chain, Diagnosis};
-use crate::run::is_command;
+use crate::run::Invocation;
 
 impl Diagnosis<'_> {
-    /// Returns the last command whose tool begins with `tool`, and whose arguments name all of `parts`.
-    pub(super) fn command(&self, tool: &str, parts: &[&str]) -> Option<Chain> {
-        self.command_until(self.now, tool, parts)
+    /// Returns the last command that has sent a request.
+    pub(super) fn command(&self, request: ApiKey) -> Option<Chain> {
+        self.command_where(self.now, |command| command.has_sent(request))
     }
 
-    /// Like [`Diagnosis::command`], for one that began no later than `until`.
-    pub(super) fn command_until(&self, until: SimTime, tool: &str, parts: &[&str]) -> Option<Chain> {
-        self.step_if(self.history.command(until, tool, parts)).or_else(|| {
-            self.scenario.clients.iter().find_map(|client| match &client.kind {
-                ClientKind::Admin { words, .. } if is_command(words, tool, parts) => {
+    /// Returns the last command that has sent a request, and names a topic, a group or a setting.
+    pub(super) fn command_on(&self, request: ApiKey, name: &str) -> Option<Chain> {
+        self.command_where(self.now, |command| command.has_sent(request) && command.names(name))
+    }
+
+    /// Returns the last command that began no later than `until`, or else a client that repeats such a command.
+    pub(super) fn command_where(
+        &self,
+        until: SimTime,
+        selects: impl Fn(Invocation<'_>) -> bool,
+    ) -> Option<Chain> {
+        self.step_if(self.history.command_where(until, &selects)).or_else(|| {
+            self.scenario.clients.iter().find_map(|client| {
+                let ClientKind::Admin { words, .. } = &client.kind else { return None };
+                let requests = self.world.sent_requests(self.world.proc(client.processes().first()?)?);
+                selects(Invocation { words, requests }).then(|| {
                     let text = format!("{} runs {} again and again", client.name, words[0]);
-                    Some(
-                        Chain::new(CauseKind::AdminClient, text)
-                            .setting(Setting::named(format!("clients.{}", client.name))),
-                    )
-                }
-                _ => None,
+                    let setting = Setting::named(format!("clients.{}", client.name));
+                    Chain::new(CauseKind::AdminClient, text).setting(setting)
+                })
             })
         })
     }
 
-    /// Returns true if such a command has run since the step at which a chain ends.
-    pub(super) fn has_command_after(&self, chain: &Chain, tool: &str, parts: &[&str]) -> bool {
-        self.command(tool, parts)
-            .is_some_and(|command| command.step_order().is_none_or(|it| Some(it) > chain.step_order()))
-    }
-
-    /// Returns the last command that has altered one of these settings.
-    pub(super) fn alteration(&self, names: &[&str]) -> Option<Chain> {
-        Chain::gravest(names.iter().filter_map(|name| self.command("kafka-configs", &["--alter", name])))
-    }
-
     /// Returns the last step that changed a setting of a topic or of the nodes.
     pub(super) fn change_of(&self, name: &str, topic: Option<&str>) -> Option<Chain> {
-        let alter = |entity: &str| self.command("kafka-configs", &["--alter", name, entity]);
-        let of_nodes =
-            || Chain::gravest(["brokers", "--broker", "--broker-defaults"].into_iter().filter_map(alter));
-        topic.and_then(alter).or_else(of_nodes).or_else(|| {
+        let alters = |command: Invocation<'_>| {
+            command.has_sent(ApiKey::IncrementalAlterConfigs) && command.names(name)
+        };
+        let names_topic = |command: Invocation<'_>| {
+            let image = self.image();
+            image.is_some_and(|image| image.topics.iter().any(|topic| command.names(&topic.name)))
+        };
+
+        let of_topic = |topic| self.command_where(self.now, |it| alters(it) && it.names(topic));
+        let of_nodes = || self.command_where(self.now, |it| alters(it) && !names_topic(it));
+        topic.and_then(of_topic).or_else(of_nodes).or_else(|| {
             let mut steps = self.history.steps.iter();
             self.step_if(
                 steps.rposition(|step| {

@@ -21,7 +21,6 @@ const EARLIER: Nanos = Nanos::from_secs(2);
 const SETTLING: Nanos = Nanos::from_millis(500);
 /// The number of metadata records that a healthy broker may lack for a moment.
 const USUAL_METADATA_LAG: i64 = 3;
-const QUOTAS: [&str; 3] = ["producer_byte_rate", "consumer_byte_rate", "request_percentage"];
 
 /// The network state of a producer or a consumer.
 pub(super) struct Connections<'a> {
@@ -85,7 +84,7 @@ impl Diagnosis<'_> {
         let broker = self.node_behind(client.proc, connection).map_or("a broker", |proc| self.name(proc));
         Some(self.quota(client.proc, broker).unwrap_or_else(|| {
             let text = format!("{broker} throttles {}", self.name(client.proc));
-            Chain::new(CauseKind::Quota, text).because_of(self.alteration(&QUOTAS))
+            Chain::new(CauseKind::Quota, text).because_of(self.command(ApiKey::AlterClientQuotas))
         }))
     }
 
@@ -97,7 +96,7 @@ impl Diagnosis<'_> {
         let chain =
             Chain::new(CauseKind::Quota, format!("{broker} throttles {name}, which exceeds its quota"))
                 .about(name);
-        let command = self.command("kafka-configs", &["--add-config", quota]);
+        let command = self.command_on(ApiKey::AlterClientQuotas, quota);
         Some(chain.setting(Setting::named(quota)).perhaps_because(command))
     }
 

@@ -7,15 +7,15 @@ use client::config::Isolation;
 use client::consumer::Consumer;
 use client::{Process, ResetReason, TopicPartition};
 use scenario::ClientKind;
-use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::{ProcId, ProcState, SimTime};
 
 use super::connection::Connections;
 use super::partition::SMALLEST_BATCH;
 use super::{Chain, Diagnosis, span};
 use crate::outage::MIN_OUTAGE;
-use crate::run::{How, NodeTraffic, Work};
+use crate::run::{How, Invocation, NodeTraffic, Work};
 
 /// A consumer that has processed records this recently is between two polls.
 const BETWEEN_POLLS: Nanos = Nanos::from_millis(250);
@@ -426,14 +426,14 @@ impl Diagnosis<'_> {
                 let text = format!("records of {partition} were deleted before they were read");
                 Some(
                     Chain::new(CauseKind::RecordsDeleted, text)
-                        .because_of(self.command("kafka-delete-records", &[])),
+                        .because_of(self.command(ApiKey::DeleteRecords)),
                 )
             }
             None => {
                 let text = format!("the log of {partition} no longer reaches that offset");
-                let reason = self
-                    .lost_records(at)
-                    .or_else(|| self.command("kafka-consumer-groups", &["--reset-offsets"]));
+                let resets_offsets =
+                    |it: Invocation<'_>| it.has_sent(ApiKey::OffsetCommit) && !it.has_sent(ApiKey::Fetch);
+                let reason = self.lost_records(at).or_else(|| self.command_where(self.now, resets_offsets));
                 Some(Chain::new(CauseKind::LogShorter, text).because(reason?))
             }
         }
@@ -457,7 +457,7 @@ impl Diagnosis<'_> {
             let name = "unclean.leader.election.enable";
             let setting = self.topic_setting(&at.topic, name);
             let is_disabled = self.topic_value(&at.topic, name).is_some_and(|value| value == "false");
-            let command = self.command("kafka-leader-election", &[]).filter(|_| is_disabled);
+            let command = self.command(ApiKey::ElectLeaders).filter(|_| is_disabled);
             return Some(chain.about(&at.topic).setting(setting).perhaps_because(command.or(fault)));
         }
         let leader = self.leader_of(at)?;

@@ -30,17 +30,17 @@ impl Diagnosis<'_> {
         let previous = self.node_proc(change.previous)?;
         let text = format!("{} has ceased to be the coordinator", self.name(previous));
         let chain = Chain::new(CauseKind::CoordinatorMoved, text).about(self.name(previous));
-        let command = |tool, parts: &[&str]| self.command_until(change.at, tool, parts);
+        let command = |request| self.command_where(change.at, |it| it.has_sent(request));
         Some(match change.reason {
             ChangeReason::PreferredElection => {
                 let is_its_step =
                     |step: &Chain| step.step_time().is_none_or(|at| at + DISCOVERY >= change.at);
-                match command("kafka-leader-election", &[]).filter(is_its_step) {
+                match command(ApiKey::ElectLeaders).filter(is_its_step) {
                     Some(step) => chain.because(step),
                     None => chain.setting(self.node_setting(None, "auto.leader.rebalance.enable")),
                 }
             }
-            ChangeReason::Reassignment => chain.because(command("kafka-reassign-partitions", &[])?),
+            ChangeReason::Reassignment => chain.because(command(ApiKey::AlterPartitionReassignments)?),
             ChangeReason::LogDirFailure => chain.because(self.offline_dir(previous)?),
             _ => {
                 // The broker may have had other faults since.

@@ -4,8 +4,8 @@ use account::{CauseKind, Setting};
 use broker_core::coordinator::GROUP_TOPIC;
 use client::{ReportedError, TopicPartition};
 use scenario::{Client, ClientKind};
-use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
@@ -254,7 +254,7 @@ impl Diagnosis<'_> {
                 } else {
                     self.client_setting(proc, "sasl.mechanism")
                 };
-                chain.setting(setting).perhaps_because(self.alteration(&["SCRAM-SHA-256", "SCRAM-SHA-512"]))
+                chain.setting(setting).perhaps_because(self.command(ApiKey::AlterUserScramCredentials))
             }
             ErrorCode::PRODUCER_FENCED
             | ErrorCode::INVALID_PRODUCER_EPOCH
@@ -321,20 +321,22 @@ impl Diagnosis<'_> {
         let chain = Chain::new(CauseKind::Denied, text).about(self.name(proc));
         let open_to_all = "allow.everyone.if.no.acl.found";
         let default = self.node_setting(None, open_to_all);
-        let command = |parts: &[&str]| self.command("kafka-acls", parts);
+        let added = || {
+            let on_resource = denial.and_then(|it| self.command_on(ApiKey::CreateAcls, &it.resource));
+            on_resource.or_else(|| self.command(ApiKey::CreateAcls))
+        };
         match denial {
             Some(denial) if denial.acl.is_none() && self.node_value(None, open_to_all) == Some("true") => {
                 let text =
                     "only a resource without any ACL is open to everyone, and this one has one".to_owned();
-                let added = command(&["--add", &denial.resource]).or_else(|| command(&["--add"]));
-                chain.because(Chain::new(CauseKind::FirstAcl, text).setting(default).perhaps_because(added))
+                chain.because(Chain::new(CauseKind::FirstAcl, text).setting(default).perhaps_because(added()))
             }
             _ => {
                 let has_acls = self.scenario.cluster.security.is_some();
-                let action =
-                    if denial.is_some_and(|it| it.acl.is_some()) { "--deny-principal" } else { "--remove" };
+                let is_denied_by_acl = denial.is_some_and(|it| it.acl.is_some());
+                let command = if is_denied_by_acl { added() } else { self.command(ApiKey::DeleteAcls) };
                 let setting = if has_acls { Setting::named("cluster.security.acls") } else { default };
-                chain.setting(setting).perhaps_because(command(&[action]))
+                chain.setting(setting).perhaps_because(command)
             }
         }
     }

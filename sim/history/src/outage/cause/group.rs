@@ -6,8 +6,8 @@ use broker_core::coordinator::group::{AwaitedMember, RebalanceWait};
 use broker_core::node::Node;
 use client::Process;
 use scenario::{ClientKind, Commit};
-use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::{ProcId, SimTime};
 
 use super::connection::Connections;
@@ -236,7 +236,7 @@ impl<'a> Diagnosis<'a> {
         Some(
             chain
                 .setting(self.client_setting(proc, "metadata.max.age.ms"))
-                .perhaps_because(self.command("kafka-topics", &["--partitions", &at.topic])),
+                .perhaps_because(self.command_on(ApiKey::CreatePartitions, &at.topic)),
         )
     }
 
@@ -395,9 +395,9 @@ impl<'a> Diagnosis<'a> {
         if let Some(has_expired) = self.group_history(group).and_then(|history| history.offsets_expired) {
             if !has_expired {
                 let command = self
-                    .command("kafka-consumer-groups", &["--delete", group])
-                    .or_else(|| self.command("kafka-consumer-groups", &["--delete-offsets", group]))
-                    .or_else(|| self.command("kafka-topics", &["--delete"]));
+                    .command_on(ApiKey::DeleteGroups, group)
+                    .or_else(|| self.command_on(ApiKey::OffsetDelete, group))
+                    .or_else(|| self.command(ApiKey::DeleteTopics));
                 return Chain::new(
                     CauseKind::OffsetsDeleted,
                     format!("the offsets of group {name} were deleted"),

@@ -4,8 +4,8 @@ use account::{CauseKind, Setting, VerbKind};
 use broker_core::coordinator::GROUP_TOPIC;
 use client::workload::PoisonEffect;
 use scenario::ClientKind;
-use wire::ErrorCode;
 use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, before, span};
@@ -129,8 +129,8 @@ impl Diagnosis<'_> {
             ClientKind::Transactional { group: own, from, .. } if own == group => std::slice::from_ref(from),
             _ => &[],
         });
-        let changes = topics
-            .flat_map(|topic| [self.deletion(topic), self.command("kafka-topics", &["--partitions", topic])]);
+        let changes =
+            topics.flat_map(|topic| [self.deletion(topic), self.command_on(ApiKey::CreatePartitions, topic)]);
         let text = format!("the partitions that group {} subscribes to have changed", self.qualify(group));
         Some(Chain::new(CauseKind::TopicsChanged, text).because(Chain::gravest(changes.flatten())?))
     }

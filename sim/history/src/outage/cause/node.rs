@@ -1,8 +1,8 @@
 //! Why a process does not run, or a broker does not serve.
 
-use account::{CauseKind, Setting};
+use account::{Cause, CauseKind, Setting};
 use broker_core::node::{Node, NodeState};
-use wire::ErrorCode;
+use wire::{ApiKey, ErrorCode};
 use world::{FaultKind, ProcId, ProcState, SimTime};
 
 use super::{Chain, Diagnosis};
@@ -70,9 +70,8 @@ impl Diagnosis<'_> {
         self.not_serving(proc).or_else(|| {
             let name = self.name(proc);
             let chain = match self.image()?.broker(id) {
-                None => Chain::new(CauseKind::Unregistered, format!("{name} is not registered")).because_of(
-                    self.command("kafka-cluster", &["unregister"]).or_else(|| self.lost_metadata()),
-                ),
+                None => Chain::new(CauseKind::Unregistered, format!("{name} is not registered"))
+                    .because_of(self.command(ApiKey::UnregisterBroker).or_else(|| self.lost_metadata())),
                 Some(broker) if broker.fenced => {
                     Chain::new(CauseKind::Fenced, format!("{name} is fenced")).about(name).because_of(
                         self.no_controller_response(proc, NodeTraffic::Session)
@@ -245,7 +244,15 @@ impl Diagnosis<'_> {
     pub(super) fn broken_disk(&self, proc: ProcId) -> Option<Chain> {
         let faults = || self.history.faults_of(proc).filter(Fault::breaks_disk);
         let active = faults().rfind(|it| it.until.is_none() && it.how != How::Disk(FaultKind::LyingSync));
-        let describe = |fault| self.fault(fault);
+        let describe = |fault: Fault| match fault.how {
+            // Its damage outlasts it. A directory, for one, stays offline until the node restarts.
+            How::Disk(kind) if fault.until.is_some() => {
+                let text = format!("the disk of {} had a fault ({kind}), which has ended", self.name(proc));
+                let cause = Cause { text, ..self.history.cause(&fault) };
+                Chain::of(cause).because_of(self.step_if(fault.step)).weighed(&fault)
+            }
+            _ => self.fault(fault),
+        };
         active.map(describe).or_else(|| self.full_disk(proc)).or_else(|| faults().next_back().map(describe))
     }
 }

@@ -6,11 +6,12 @@ use broker_core::event::PartitionState;
 use broker_core::replica::isr::Follower;
 use broker_core::replica::{ReplicaRole, ReplicaView};
 use client::TopicPartition;
+use wire::ApiKey;
 use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::{Chain, Diagnosis, RECENT};
-use crate::run::NodeTraffic;
+use crate::run::{Invocation, NodeTraffic};
 
 /// A follower that was caught up within this time is not the reason for an outage.
 pub(super) const USUAL_LAG: Nanos = Nanos::from_millis(600);
@@ -426,9 +427,10 @@ impl<'a> Diagnosis<'a> {
             CauseKind::ReplicationThrottle,
             format!("the replication to {} is throttled", self.name(follower)),
         );
-        let step = self
-            .command("kafka-reassign-partitions", &["--throttle"])
-            .or_else(|| self.change_of(setting, None));
+        let throttles_move = |it: Invocation<'_>| {
+            it.has_sent(ApiKey::AlterPartitionReassignments) && it.has_sent(ApiKey::IncrementalAlterConfigs)
+        };
+        let step = self.command_where(self.now, throttles_move).or_else(|| self.change_of(setting, None));
         Some(chain.setting(self.node_setting(Some(proc), setting)).perhaps_because(step))
     }
 
@@ -438,7 +440,7 @@ impl<'a> Diagnosis<'a> {
             .partitions
             .get(&at.partition)?
             .is_reassigning()
-            .then(|| self.command("kafka-reassign-partitions", &["--execute"]))?
+            .then(|| self.command(ApiKey::AlterPartitionReassignments))?
     }
 }
 

@@ -3,6 +3,7 @@
 use account::plain::byte_size;
 use account::{CauseKind, Setting};
 use broker_core::node::Node;
+use wire::ApiKey;
 use wire::sans_io::Nanos;
 use world::{FaultKind, ProcId, SimTime};
 
@@ -129,7 +130,7 @@ impl Diagnosis<'_> {
         let mut partitions = self.image()?.topics.iter().flat_map(|topic| topic.partitions.values());
         let step = partitions
             .any(|it| it.is_reassigning())
-            .then(|| self.command("kafka-reassign-partitions", &["--execute"]))??;
+            .then(|| self.command(ApiKey::AlterPartitionReassignments))??;
         Some(
             Chain::new(CauseKind::Reassignment, "a reassignment is copying replicas".to_owned())
                 .because(step),

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use account::{CauseKind, Setting};
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
-use wire::ErrorCode;
+use wire::{ApiKey, ErrorCode};
 use world::ProcId;
 
 use super::{Chain, Diagnosis};
+use crate::run::Invocation;
 
 const AUTO_CREATE: &str = "auto.create.topics.enable";
 
@@ -29,7 +30,7 @@ impl Diagnosis<'_> {
         }
         if self.scenario.topics.iter().any(|declared| declared.name == topic) {
             // The event of a deletion is lost if the controller fails at that moment.
-            let command = || self.command("kafka-topics", &["--delete", topic]);
+            let command = || self.command_on(ApiKey::DeleteTopics, topic);
             return chain.because_of(self.replaced_controllers().or_else(command));
         }
         let replicas = match topic {
@@ -63,9 +64,9 @@ impl Diagnosis<'_> {
     pub(super) fn deletion(&self, topic: &str) -> Option<Chain> {
         let at = *self.history.deleted_topics.get(&(self.scenario.cluster.id, Arc::from(topic)))?.last()?;
         // The command may have a regular expression instead of the name.
-        (self.command_until(at, "kafka-topics", &["--delete", topic]))
-            .or_else(|| self.command_until(at, "kafka-topics", &["--delete"]))
-            .or_else(|| self.command_until(at, "kafka-streams-application-reset", &[]))
+        let deletes = |command: Invocation<'_>| command.has_sent(ApiKey::DeleteTopics);
+        self.command_where(at, |it| deletes(it) && it.names(topic))
+            .or_else(|| self.command_where(at, deletes))
     }
 
     /// Explains a topic that exists, but has replaced another one of its name.
@@ -74,8 +75,9 @@ impl Diagnosis<'_> {
         let partitions = if count == 1 { "1 partition".to_owned() } else { format!("{count} partitions") };
         let text = format!("topic {} was deleted, and created again with {partitions}", self.qualify(topic));
         let setting = self.node_setting(None, AUTO_CREATE);
+        let follows_deletion = |it: Chain| it.step_order().is_none_or(|it| Some(it) > deletion.step_order());
         let is_automatic = self.node_value(None, AUTO_CREATE) == Some("true")
-            && !self.has_command_after(&deletion, "kafka-topics", &["--create", topic]);
+            && !self.command_on(ApiKey::CreateTopics, topic).is_some_and(follows_deletion);
         let chain = match is_automatic {
             true => Chain::new(CauseKind::Recreated, format!("{text} when a client asked for it"))
                 .setting(setting),

@@ -156,9 +156,7 @@ pub async fn play(
         runner.observer.checkers_of_mut(*id).covered(chaos.keep.min_isr && chaos.keep.quorum);
     }
     let result = nemesis.run(runner, sim).await;
-    runner.for_each_cluster(|runner| runner.observer.checkers.covered(false));
-    runner.in_chaos = false;
-    runner.chaos_count += 1;
+    runner.leave_chaos();
     runner.step_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
     result
 }
