@@ -60,7 +60,7 @@ impl Simulator {
             return Err(RequestError::Stopped);
         }
         if request.explain != Some(false) {
-            search::investigate(&scenario, &options, &mut outcome, search::Effort::Causes)?;
+            search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted)?;
         }
         let film = outcome.film.take().expect("the options request a film");
         let (program, text, set) = (&self.program, &request.text, &request.set);

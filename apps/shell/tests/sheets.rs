@@ -203,6 +203,33 @@ fn a_session_goes_back_to_a_command_by_its_number() {
     assert_eq!(shell.prompt(), "$ ");
 }
 
+/// Only a few snapshots keep their cluster, so most of these are restored by a replay.
+#[test]
+fn going_back_by_replay_restores_the_same_session() {
+    let mut shell = Shell::new(None, 7);
+    shell.line("kafka-topics --bootstrap-server localhost:9092 --create --topic t --replication-factor 3");
+    shell.line("kafka-console-consumer --bootstrap-server localhost:9093 --topic t");
+    let produce = "echo m | kafka-console-producer --bootstrap-server localhost:9093 --topic t";
+    let lines =
+        ["wait 5s", produce, "wait 1s", "wait 1s", "docker kill broker-1", "wait 20s", produce, "wait 2s"];
+
+    let mut earlier = Vec::new();
+    for line in lines {
+        earlier.push(shell.clone());
+        shell.line(line);
+    }
+    for mut expected in earlier.into_iter().rev() {
+        shell.line("back");
+        let mut restored = shell.clone();
+        assert_eq!(restored.prompt(), expected.prompt());
+        for line in ["wait 3s", "status", "save s.json"] {
+            let (found, wanted) = (restored.line(line), expected.line(line));
+            assert_eq!(found.files, wanted.files);
+            assert_eq!(found.text.matches("m\n").count(), wanted.text.matches("m\n").count());
+        }
+    }
+}
+
 /// A long wait stores snapshots, so going back a little does not repeat all of it.
 #[test]
 #[ignore = "slow: cargo slow-tests"]

@@ -81,7 +81,7 @@ pub(crate) use node_events::NamedEvent;
 use node_events::NodeEvents;
 use program_health::ProgramHealth;
 use programs::ProgramVerdicts;
-use recorders::Consoles;
+pub use recorders::Consoles;
 use recording::Recording;
 use restarts::Restarts;
 use selection::ParkedCluster;

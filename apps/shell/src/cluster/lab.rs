@@ -13,12 +13,13 @@ use sim::build;
 use sim::runner::environment::view::SimView;
 use sim::runner::{RunFailure, ScenarioRunner};
 use wire::sorted::{SortedMap, SortedSet};
-use world::{ProcId, ProcState, Runtime, Simulation, World};
+use world::{ProcId, ProcState, Runtime, SimTime, Simulation, World};
 
 use super::alias::Alias;
 use super::client_log::WarningLog;
 use super::containers::Container;
 use super::project::Project;
+use super::replay::Journal;
 use super::settings::Settings;
 use super::step::{CommandStep, SessionStep};
 
@@ -89,8 +90,9 @@ pub struct Watch {
 /// A simulated cluster that is driven step by step.
 #[derive(Clone)]
 pub struct Lab {
-    /// `None` while the simulation is running, and after the simulator has crashed.
+    /// `None` while the simulation is running, after the simulator has crashed, and after [`Lab::drop_cluster`].
     pub(crate) sim: Option<Box<(World, ScenarioRunner)>>,
+    pub(super) journal: Journal,
     pub(super) setup: Setup,
     is_filmed: bool,
     pub(super) steps: Vec<SessionStep>,
@@ -138,6 +140,7 @@ impl Lab {
         }
         let mut lab = Lab {
             sim: Some(Box::new((world, runner))),
+            journal: Journal::default(),
             setup: Setup { document, ..setup.clone() },
             is_filmed,
             steps: Vec::new(),
@@ -159,6 +162,7 @@ impl Lab {
             Ok(())
         })?;
         started.map_err(failure_message)?;
+        lab.journal = Journal::starting_at(lab.sim.as_deref().expect("the cluster has started").clone());
         lab.define_containers();
         Ok(lab)
     }
@@ -207,6 +211,7 @@ impl Lab {
     /// Executes and records a step. Returns the output of a foreground command.
     pub fn play(&mut self, mut session_step: SessionStep) -> Result<Option<CommandOutput>, String> {
         let step = session_step.to_step(self.opening_steps().len() + self.steps.len());
+        self.journal.add_step(step.clone());
         let (played, mut output) =
             self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
                 runner.add_step(step);
@@ -256,6 +261,7 @@ impl Lab {
 
     /// Processes all events that are due at the current time.
     pub(crate) fn run_due_events(&mut self) -> Result<(), String> {
+        self.journal.add_run_until(SimTime(self.now()));
         self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
             runner.run_for(stage, 0)
         })?
@@ -289,6 +295,9 @@ impl Lab {
                 }
                 (passed, Ok(()))
             })?;
+        if span > 0 {
+            self.journal.add_run_until(SimTime(self.now()));
+        }
         let was_seen = self.observed.last().is_some_and(|(index, _)| *index == self.steps.len());
         match self.steps.last_mut() {
             Some(SessionStep::Wait(before)) if !was_seen => *before += passed,

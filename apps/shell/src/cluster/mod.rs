@@ -13,6 +13,7 @@ mod network;
 mod nodes;
 pub mod project;
 pub mod rate;
+pub mod replay;
 mod save;
 pub mod settings;
 pub mod status;

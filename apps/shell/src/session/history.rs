@@ -1,13 +1,18 @@
 //! Command history, and the snapshots of the host that `back` restores.
+//!
+//! Only a few snapshots keep their simulated cluster, which is nearly all of their memory. The others get it back by a
+//! replay from an earlier one.
 
 use std::fmt::Write;
 
+use crate::cluster::lab::Lab;
+use crate::cluster::replay::PendingOutput;
 use crate::host::Host;
 
 /// Maximum number of commands that can be undone.
 const MAX_UNDO: usize = 60;
-/// Maximum number of snapshots within waits. They keep `back` from having to repeat a long wait.
-const MAX_WAIT_SNAPSHOTS: usize = 24;
+/// Maximum number of snapshots that keep their cluster.
+const MAX_CLUSTERS: usize = 4;
 /// Interval between snapshots within a wait, in nanoseconds.
 pub const SNAPSHOT_INTERVAL: u64 = 15_000_000_000;
 /// Maximum number of characters of a command that `history` shows.
@@ -22,6 +27,16 @@ pub struct Snapshot {
     pub line: String,
     pub host: Box<Host>,
     pub kind: SnapshotKind,
+    /// The virtual time in nanoseconds.
+    now: u64,
+    /// Set if the host's cluster has been dropped.
+    pending_output: Option<PendingOutput>,
+}
+
+impl Snapshot {
+    fn has_cluster(&self) -> bool {
+        self.host.lab.as_ref().is_some_and(|lab| !lab.is_lost())
+    }
 }
 
 /// The activity that followed a snapshot.
@@ -72,16 +87,50 @@ impl History {
         while self.snapshots.iter().filter(|snapshot| !is_mid_wait(snapshot)).count() >= MAX_UNDO {
             self.last_discarded = self.snapshots.remove(0).number;
         }
-        if self.snapshots.iter().filter(|snapshot| is_mid_wait(snapshot)).count() == MAX_WAIT_SNAPSHOTS {
-            // Drop every other one, so that older snapshots are further apart.
-            let mut number = 0;
-            self.snapshots.retain(|snapshot| {
-                number += u32::from(is_mid_wait(snapshot));
-                !is_mid_wait(snapshot) || number % 2 == 0
-            });
-        }
+
         let line = self.entries.last().map_or(String::new(), |typed| typed.line.clone());
-        self.snapshots.push(Snapshot { number: self.last_number(), line, host: Box::new(host), kind });
+        let now = host.now();
+        let host = Box::new(host);
+        self.snapshots.push(Snapshot {
+            number: self.last_number(),
+            line,
+            host,
+            kind,
+            now,
+            pending_output: None,
+        });
+        self.drop_surplus_cluster();
+    }
+
+    /// Drops the cluster that leaves the shortest replay. The newest stays, because most users undo one command.
+    fn drop_surplus_cluster(&mut self) {
+        let kept: Vec<usize> =
+            (0..self.snapshots.len()).filter(|at| self.snapshots[*at].has_cluster()).collect();
+        if kept.len() <= MAX_CLUSTERS {
+            return;
+        }
+
+        let time = |position: usize| self.snapshots[kept[position]].now;
+        let gap =
+            |position: &usize| time(position + 1).saturating_sub(position.checked_sub(1).map_or(0, time));
+        let index = kept[(0..kept.len() - 1).min_by_key(gap).expect("several snapshots have a cluster")];
+
+        let snapshot = &mut self.snapshots[index];
+        if snapshot.kind == SnapshotKind::MidWait {
+            // It only served to shorten a replay.
+            self.snapshots.remove(index);
+        } else {
+            snapshot.pending_output = snapshot.host.lab.as_mut().and_then(Lab::drop_cluster);
+        }
+    }
+
+    /// Removes the snapshots from `index` on, and returns the first of them with its cluster.
+    fn rewind(&mut self, index: usize) -> Snapshot {
+        let mut snapshot = self.snapshots.drain(index..).next().expect("the index is that of a snapshot");
+        if let Some((lab, output)) = snapshot.host.lab.as_mut().zip(snapshot.pending_output.take()) {
+            lab.replay(output, self.snapshots.iter().rev().filter_map(|earlier| earlier.host.lab.as_ref()));
+        }
+        snapshot
     }
 
     /// Returns the kind of snapshot to take when time passes at the prompt, or `None` if the last snapshot is
@@ -89,7 +138,7 @@ impl History {
     pub fn due_snapshot(&self, now: u64) -> Option<SnapshotKind> {
         match self.snapshots.last() {
             Some(snapshot) if matches!(snapshot.kind, SnapshotKind::Pace | SnapshotKind::MidWait) => {
-                (now >= snapshot.host.now() + SNAPSHOT_INTERVAL).then_some(SnapshotKind::MidWait)
+                (now >= snapshot.now + SNAPSHOT_INTERVAL).then_some(SnapshotKind::MidWait)
             }
             _ => Some(SnapshotKind::Pace),
         }
@@ -104,7 +153,7 @@ impl History {
         {
             self.snapshots.pop();
         }
-        let snapshot = self.snapshots.pop()?;
+        let snapshot = self.rewind(self.snapshots.len().checked_sub(1)?);
         self.entries.truncate(snapshot.number as usize - 1);
         Some(snapshot)
     }
@@ -122,17 +171,15 @@ impl History {
             ));
         }
         let index = self.snapshots.iter().position(|snapshot| snapshot.number >= number);
-        let snapshot =
-            index.map(|at| self.snapshots.drain(at..).next().expect("`position` returned a valid index"));
+        let snapshot = index.map(|index| self.rewind(index));
         self.entries.truncate(number as usize - 1);
         Ok(snapshot)
     }
 
     /// Rewinds to the last snapshot taken at or before `time`, in nanoseconds, and returns it.
     pub fn rewind_to_time(&mut self, time: u64) -> Option<Snapshot> {
-        let is_earlier = |snapshot: &Snapshot| snapshot.host.lab.is_some() && snapshot.host.now() <= time;
-        let rewind_to_time = self.snapshots.iter().rposition(is_earlier)?;
-        let snapshot = self.snapshots.drain(rewind_to_time..).next()?;
+        let is_earlier = |snapshot: &Snapshot| snapshot.host.lab.is_some() && snapshot.now <= time;
+        let snapshot = self.rewind(self.snapshots.iter().rposition(is_earlier)?);
         // A wait stays in the history when going back into the middle of it.
         let typed =
             if snapshot.kind == SnapshotKind::Command { snapshot.number - 1 } else { snapshot.number };
