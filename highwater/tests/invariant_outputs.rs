@@ -73,7 +73,7 @@ fn a_broken_invariant_is_proved_and_reported_at_its_line() {
 
     let story = story::Story::read(&project.read("a.film")).unwrap();
     let (subject, at) = story.opening().unwrap();
-    assert_eq!((story.key(subject).as_str(), at), ("isr:orders-1", story.run.findings[0].at));
+    assert_eq!((story.key(subject).as_str(), at), ("isr:orders-1", story.run.violations[0].at));
 }
 
 #[test]

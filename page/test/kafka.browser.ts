@@ -28,8 +28,8 @@ test("a run on Apache Kafka says so, and is never taken for one on Highwater's o
   const { page, problems } = await open(browser, `${url}#t=1000`, { viewport: { width: 1280, height: 720 } });
   await assertFits(page);
   assert.match(await page.getByRole("banner").innerText(), /Apache Kafka 4\.3\.1\s+seed 7/);
-  assert.equal(await page.getByRole("button", { name: /Free play|Outage/ }).count(), 0);
-  assert.match(await page.getByRole("tabpanel").innerText(), /Outage: shop was stalled.*not run: ValidHighWatermark/s);
+  assert.equal(await page.getByRole("button", { name: "Free play" }).count(), 0);
+  assert.match(await page.getByRole("tabpanel").innerText(), /outage: shop was stalled.*not run: ValidHighWatermark/s);
   await showTab(page, "Data");
   assert.match(await page.getByRole("tabpanel").innerText(), /did not run: ValidHighWatermark/);
 

@@ -110,10 +110,11 @@ test("a loss and a failed run show the proved fault, and further causes get no a
     browser,
     pageOfRun("../scenarios/labs/unclean-election.json", "--seed", "7", "--set", unmet),
   );
-  const [why, failure] = ["Why", "Failure"].map((name) => page.getByRole("region", { name }));
-  assert.match(await why.innerText(), /gone\?\n.*proved, .*Proved with this seed: it does not happen without step/s);
+  const why = page.getByRole("region", { name: "Why" });
+  const failure = page.getByRole("article").filter({ hasText: "error:" });
+  assert.match(await why.innerText(), /gone\?\n.*proved, /s);
   assert.match(await why.locator(".further").last().innerText(), /unclean.leader.election.enable/);
-  assert.match(await failure.innerText(), /Why did the run fail\?\s+.*found lost 613\s+Proved with this seed/);
+  assert.match(await failure.innerText(), /^error: .*found lost 613.*cause:\s+step/s);
   await page.getByRole("slider", { name: "Time" }).press("Home");
   await failure.waitFor({ state: "hidden" });
 });
@@ -157,8 +158,8 @@ test("causes that no longer apply cannot be seen or focused, and return with the
   const text = () => page.getByRole("tabpanel").innerText();
   const before = await text();
   await page.keyboard.press("Home");
-  assert.doesNotMatch(await text(), /Why|Outage/);
-  assert.equal(await page.getByRole("button", { name: /killed|Outage/ }).count(), 0);
+  assert.doesNotMatch(await text(), /Why|outage/);
+  assert.equal(await page.getByRole("button", { name: /killed|outage/ }).count(), 0);
   const takesFocus = (button: HTMLElement) => {
     button.focus();
     return document.activeElement === button;

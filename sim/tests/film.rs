@@ -89,6 +89,17 @@ fn final_state_of_a_film_matches_the_report() {
 }
 
 #[test]
+fn a_film_has_all_findings_and_outages_of_the_report() {
+    let (report, film) = filmed("kill-broker-1", 7);
+    let length = |list: &Value| list.as_array().unwrap().len();
+
+    assert!(report.outages.len() > report.findings().len(), "some outages share their cause");
+    assert_eq!(length(&film["outages"]), report.outages.len());
+    assert_eq!(film["findings"], serde_json::to_value(report.findings()).unwrap());
+    assert_eq!(length(&film["story"]["places"]), length(&film["findings"]));
+}
+
+#[test]
 #[ignore = "slow: cargo slow-tests"]
 fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
     let (report, film) = filmed("kill-broker-1", 7);

@@ -4,6 +4,7 @@
  */
 
 import type { FilmDetails } from "./details.ts";
+import type { FilmFinding } from "./findings.ts";
 import type { FilmMechanism } from "./mechanism.ts";
 import type { Outage, Story, TriedChange } from "./story.ts";
 
@@ -74,6 +75,10 @@ export interface Film extends FilmDetails, FilmMechanism {
   };
   readonly digest: string;
   readonly verdict: string;
+  /** The verdict as the terminal prints it, and the rest of that line. Older films lack both, and `findings`. */
+  readonly verdict_label?: string;
+  readonly verdict_text?: string;
+  readonly findings?: readonly FilmFinding[];
   readonly why?: string | null;
   readonly results?: Results;
   readonly reproduce: string;

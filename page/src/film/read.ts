@@ -19,10 +19,10 @@ import type {
 } from "../run/run.ts";
 import { type Change, type Micros, type Span, spansOf } from "../run/spans.ts";
 import { decodeColumn, rows } from "./columns.ts";
+import { readFindings } from "./findings.ts";
 import type { Film, FilmFact, FilmViolation } from "./format.ts";
 import { findLosses } from "./losses.ts";
 import { readExecutedSteps } from "./step-times.ts";
-import { describeChange } from "./story.ts";
 
 /** The supported version of the film format. */
 export const VERSION = 1;
@@ -53,6 +53,8 @@ export function readFilmText(text: string): Run {
 export function readFilm(film: Film): Run {
   const { end, scenario } = film;
   const partitions = partitionFacts(film).map((facts, index) => readPartition(film, index, facts));
+  const why = failureReason(film);
+  const violations = film.violations.map((found, index) => readViolation(found, violationTime(film, index, found)));
   const run: Run = {
     film,
     lab: {
@@ -68,7 +70,7 @@ export function readFilm(film: Film): Run {
     steps: readExecutedSteps(film),
     digest: film.digest,
     verdict: film.verdict,
-    why: failureReason(film),
+    why,
     reproduce: film.reproduce,
     end,
     nodes: film.nodes.map(({ name, id, cluster = "" }) => ({ ...readProcess(film, name, id), cluster })),
@@ -97,7 +99,8 @@ export function readFilm(film: Film): Run {
       next: read.last + 1,
     })),
     markers: readMarkers(film, partitions),
-    violations: film.violations.map((found, index) => readViolation(found, violationTime(film, index, found))),
+    violations,
+    findings: readFindings(film, { why, violations }),
   };
   findLosses(run);
   return run;
@@ -152,8 +155,6 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
     reason: found.reason ?? "",
     explanation: found.explanation,
     count: found.count,
-    proof: found.proof?.text ?? null,
-    remedy: found.remedy ? describeChange(found.remedy) : null,
   };
 }
 

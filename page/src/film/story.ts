@@ -6,6 +6,8 @@ export interface Story {
   /** An index into `subjects`. */
   readonly opening: number | null;
   readonly subjects: readonly StorySubject[];
+  /** One for each of the film's findings: the moment of its harm, and the key of the subject that shows it. */
+  readonly places?: readonly { readonly at: number; readonly subject: string | null }[];
   readonly claims: readonly { readonly kind: string; readonly text: readonly Part[] }[];
   readonly curves: Readonly<Record<number, { readonly at: Column; readonly value: Column }>>;
   readonly causes: readonly Cause[];
@@ -99,8 +101,6 @@ export interface Outage {
   /** What it waited for, and then the reason for each. */
   readonly causes: readonly string[];
   readonly remedy: string | null;
-  /** The changes with which the same seed ran again. Older films have only `remedy`. */
-  readonly tried?: readonly TriedChange[] | null;
 }
 
 export interface TriedChange {

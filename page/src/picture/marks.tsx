@@ -32,6 +32,12 @@ export function StatusMark({ status, x, y, size }: MarkProps & { readonly status
   return <rect class="bad" x={x - size * 0.8} y={y - size * 0.8} width={size * 1.6} height={size * 1.6} />;
 }
 
+/** A diamond, which is filled for an error. */
+export function FindingMark({ x, y, size, isGrave }: MarkProps & { readonly isGrave: boolean }) {
+  const d = `M${x} ${y - size}l${size} ${size}l${-size} ${size}l${-size} ${-size}z`;
+  return <path class={isGrave ? "finding-mark bad" : "finding-mark paper"} d={d} stroke-width={size * 0.3} />;
+}
+
 /** A warning on a plain background, so that it can be read on hatching. `x` and `y` are its centre. */
 export function Pill({ text, x, y, size }: { text: string; x: number; y: number; size: number }) {
   const width = textWidth(text, size, true) + size;

@@ -22,7 +22,7 @@ import { elasticAxis, type Interval } from "./axis.ts";
 import { activeFaults, faultsOf } from "./faults.ts";
 import { createLayout, type Layout } from "./layout.ts";
 import { Playhead } from "./playhead.tsx";
-import { Durations, linearX, ScaleConnectors } from "./scale.tsx";
+import { Durations, FindingMarks, linearX, ScaleConnectors } from "./scale.tsx";
 
 /** A subject's indexes refer to its own run. */
 interface Shown {
@@ -55,7 +55,7 @@ export function Picture({ run, subject, compared, children }: PictureProps) {
   }, [run, subject, compared?.run, width, em, isBrief]);
   return (
     <div class="picture" ref={box}>
-      {content !== null && content.panels.length > 0 && <Drawing {...content} />}
+      {content !== null && content.panels.length > 0 && <Drawing run={run} {...content} />}
       {content !== null && children(content.layout)}
     </div>
   );
@@ -118,7 +118,7 @@ function useSize(box: { current: HTMLDivElement | null }, mode: string): { width
   return size;
 }
 
-function Drawing({ panels, layout }: { panels: readonly Panel[]; layout: Layout }) {
+function Drawing({ run, panels, layout }: { run: Run; panels: readonly Panel[]; layout: Layout }) {
   const { em } = layout;
   // The layers keep their identity, so that moving the playhead does not render them again.
   const { drawing, labels, states, top, scale } = useMemo(() => {
@@ -135,6 +135,7 @@ function Drawing({ panels, layout }: { panels: readonly Panel[]; layout: Layout 
         <g>
           {layer("drawing")}
           <ScaleConnectors layout={layout} {...scale} />
+          <FindingMarks run={run} layout={layout} y={scale.top + em * 0.2} />
         </g>
       ),
       labels: (
@@ -147,7 +148,7 @@ function Drawing({ panels, layout }: { panels: readonly Panel[]; layout: Layout 
       top: placed.find(({ panel }) => !panel.offsetAxis)?.top ?? 0,
       scale,
     };
-  }, [panels, layout]);
+  }, [run, panels, layout]);
   const height = scale.top + scale.height;
   const faded = followedMessage.value === null || currentSubject.value?.kind === "program" ? "" : "faded";
   return (

@@ -1,8 +1,11 @@
 /** The linear time scale beneath the elastic axis. */
 
+import { isGrave } from "../run/findings.ts";
 import { formatDuration } from "../run/format.ts";
+import type { Run } from "../run/run.ts";
 import { covered, time } from "../view/state.ts";
 import { firstFitting, type Layout } from "./layout.ts";
+import { FindingMark } from "./marks.tsx";
 
 /** Labels each interval with its duration. */
 export function Durations({ layout, y }: { layout: Layout; y: number }) {
@@ -33,6 +36,29 @@ export function ScaleConnectors({ layout, top, height }: { layout: Layout; top: 
       <path class="slants" d={lines.join("")} stroke-width={layout.em / 10} />
       <path class="track" d={`M${layout.x0} ${top + height}H${layout.x1}`} stroke-width={layout.em / 6.5} />
     </>
+  );
+}
+
+/** Marks the moment of each finding. The gravest are drawn last, so that they lie on top. */
+export function FindingMarks({ run, layout, y }: { run: Run; layout: Layout; y: number }) {
+  const until = covered.value ? time.value : run.end;
+  return (
+    <g>
+      {run.findings
+        .toReversed()
+        .map(
+          (finding, index) =>
+            finding.at <= until && (
+              <FindingMark
+                key={index}
+                x={layout.x(finding.at)}
+                y={y}
+                size={layout.em * 0.36}
+                isGrave={isGrave(finding)}
+              />
+            ),
+        )}
+    </g>
   );
 }
 

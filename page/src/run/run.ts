@@ -1,5 +1,6 @@
 /** The page's model of a run: the contents of a film, arranged for drawing. */
 
+import type { FilmFinding } from "../film/findings.ts";
 import type { Film, FilmFact } from "../film/format.ts";
 import type { Frames } from "./frames.ts";
 import type { Log } from "./logs.ts";
@@ -89,7 +90,15 @@ export interface Fact {
   readonly raw: FilmFact;
 }
 
-/** A checker's finding. */
+/** One event of the report, which may consist of many violations and outages. */
+export interface Finding extends FilmFinding {
+  /** The moment of the harm, which may be long before a check has seen it. */
+  readonly at: Micros;
+  /** The key of the subject whose picture shows it. */
+  readonly subject: string | null;
+}
+
+/** What one checker has seen. */
 export interface Violation {
   readonly name: string;
   readonly at: Micros;
@@ -99,8 +108,6 @@ export interface Violation {
   readonly reason: string;
   readonly explanation: string;
   readonly count: number;
-  readonly proof: string | null;
-  readonly remedy: string | null;
 }
 
 /** The scenario and parameters of a run. */
@@ -152,6 +159,8 @@ export interface Run {
   readonly reads: readonly Read[];
   readonly markers: readonly Marker[];
   readonly violations: readonly Violation[];
+  /** The gravest first. */
+  readonly findings: readonly Finding[];
 }
 
 export function hasFailed(run: Run): boolean {

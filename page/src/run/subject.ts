@@ -79,7 +79,7 @@ export function bestSubject(run: Run): Subject | null {
 }
 
 /** After an election, followers and clients need several hundred milliseconds to find the new leader. */
-const SETTLING_TIME = 1_000_000;
+export const SETTLING_TIME = 1_000_000;
 
 /**
  * Returns the time at which a subject's picture opens.

@@ -4,10 +4,11 @@ import { LessonViewButton } from "../learn/entrance.tsx";
 import { openFreePlay } from "../learn/tabs.ts";
 import { cardIndex, offersLesson, toggleLesson } from "../lesson/lesson.tsx";
 import { Share } from "../lesson/share.tsx";
-import { FREE_PLAY } from "../play/session.ts";
+import { FREE_PLAY, isSession } from "../play/session.ts";
 import { formatCount } from "../run/format.ts";
 import { nodesOf } from "../run/kafka.ts";
-import type { Run } from "../run/run.ts";
+import { hasFailed, type Run } from "../run/run.ts";
+import { VerdictButton } from "./findings.tsx";
 import { ManualLink } from "./manual-link.tsx";
 import { runner } from "./rerun.ts";
 import { RunList, runList } from "./run-list.tsx";
@@ -42,6 +43,7 @@ export function App() {
       }
       sentence={(previousRun.value === null || subject === null) && <RunSentence run={current} subject={subject} />}
       stage={<Stage run={current} />}
+      isPaneFirst={hasFailed(current)}
       tabs={tabsOf(current)}
       timeline={subject !== null && <Timeline run={current} subject={subject} />}
       footer={<Footer run={current} />}
@@ -63,6 +65,7 @@ function Losses({ run }: { run: Run }) {
 function Tools({ run }: { run: Run }) {
   return (
     <>
+      {!isSession(run) && <VerdictButton run={run} />}
       <ManualLink />
       {run.film.kafka !== undefined && <span>{nodesOf(run)}</span>}
       <span class="soft desktop-only">seed {run.lab.seed}</span>

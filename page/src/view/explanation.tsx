@@ -1,83 +1,77 @@
-/** Explains the state at the playhead: the lab's note, the chain of causes, and what clients wait for. */
+/** Explains the state at the playhead: the findings, the lab's note, and the chain of causes. */
 
-import type { Outage } from "../film/story.ts";
-import { describeChange } from "../film/story.ts";
-import { ProgramCauses } from "../program/why.tsx";
-import { type Chain, causeChain, noteAt, outagesAt } from "../run/causes.ts";
+import { ProgramSteps } from "../program/why.tsx";
+import { type Chain, causeChain, noteAt } from "../run/causes.ts";
+import { findingsAt, isGrave } from "../run/findings.ts";
 import { formatClock } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
-import { type Subject, storyOf } from "../run/subject.ts";
+import { type Subject, storyOf, subjectKey } from "../run/subject.ts";
 import { CommandOutput } from "./command-output.tsx";
+import { Findings, VerdictLine } from "./findings.tsx";
 import { Fold } from "./fold.tsx";
 import { Kept } from "./kept.tsx";
 import { SkippedCheckers } from "./skipped-checkers.tsx";
 import { goTo, time } from "./state.ts";
 
-const MAX_OUTAGES = 3;
+/** `subject` is null for a run without any picture. */
+export function Explanation({ run, subject }: { run: Run; subject: Subject | null }) {
+  const isEnd = time.value >= run.end;
+  const findings = findingsAt(run, time.value);
+  const grave = findings.filter(isGrave);
+  const others = findings.filter((finding) => !isGrave(finding));
 
-export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
-  const lane = storyOf(run, subject)?.lane;
-  if (lane !== undefined) return <ProgramCauses lane={lane} />;
-  const note = noteAt(run, time.value);
-  const chain = causeChain(run, subject, time.value);
-  const outages = outagesAt(run, time.value);
-  const text = note?.fact.text ?? run.lab.about;
-  const summary = run.film.results?.summary;
-  // An unmet expectation opens at its harm, which may be long before the end.
-  const isAboutCheck = Boolean(run.film.focus?.unmet || run.film.focus?.harms.includes("invariant"));
-  const isAtHarm = isAboutCheck && time.value === storyOf(run, subject)?.opening;
-  // The headline has room only for the beginning of a long reason.
-  const failure = isAtHarm || time.value >= run.end ? run.why : null;
-  // The pane has room for about one long section, so the others are folded.
-  const isFolded = chain !== null && chain.links.length > 1 && run.film.focus === undefined;
+  const lane = subject === null ? undefined : storyOf(run, subject)?.lane;
+  const chain = subject === null ? null : causeChain(run, subject, time.value);
+
+  // The pane has room for about one long section. A lab's chain tells more than its outage, unless an audit is about that.
+  const hasLongChain = chain !== null && chain.links.length > 1 && run.film.focus === undefined;
+  const isOtherFolded = others[0]?.severity === "outage" && (hasLongChain || grave.length > 0);
   return (
     <div class="explanation">
+      <Kept>{isEnd && <VerdictLine run={run} />}</Kept>
+      <Kept>{grave.length > 0 && <Findings run={run} findings={grave} open={isEnd ? grave.length : 1} />}</Kept>
+      {lane === undefined && <Note run={run} />}
+      <CommandOutput run={run} folded={chain !== null || findings.length > 0} />
       <Kept>
-        {failure !== null && (
-          <section aria-label="Failure">
-            <h2>Why did the run fail?</h2>
-            <p>{failure}</p>
-            <p>{run.film.proof?.text}</p>
-          </section>
+        {others.length > 0 && (
+          <Findings run={run} findings={others} open={isEnd ? others.length : isOtherFolded ? 0 : 1} />
         )}
       </Kept>
-      <Kept>
-        {text !== "" && (
-          <section aria-label="The lab says">
-            {note?.isPast ? (
-              // The cluster has changed since, so the note may contradict the headline.
-              <Fold label={`What the lab said at ${formatClock(note.fact.at)}`} folded>
-                {() => <p class="soft">{text}</p>}
-              </Fold>
-            ) : (
-              <>
-                <h2>The lab says</h2>
-                <p>{text}</p>
-              </>
-            )}
-          </section>
-        )}
-      </Kept>
-      <CommandOutput run={run} folded={chain !== null || outages.length > 0} />
       <Kept>{chain !== null && <Causes run={run} chain={chain} />}</Kept>
+      {subject !== null && lane !== undefined && (
+        <ProgramSteps lane={lane} hasFinding={run.findings.some((it) => it.subject === subjectKey(run, subject))} />
+      )}
+      <Kept>{isEnd && <SkippedCheckers run={run} />}</Kept>
       <Kept>
-        {outages.length > 0 && (
-          <section class="outages" aria-label="Outages">
-            {outages.slice(0, MAX_OUTAGES).map((outage, index) => (
-              <OutageCauses key={index} outage={outage} folded={isFolded || index > 0} />
-            ))}
-            {outages.length > MAX_OUTAGES && <p class="soft">And {outages.length - MAX_OUTAGES} more.</p>}
-          </section>
-        )}
-      </Kept>
-      <Kept>{summary !== undefined && time.value >= run.end && <p>In all: {summary}.</p>}</Kept>
-      <Kept>{time.value >= run.end && <SkippedCheckers run={run} />}</Kept>
-      <Kept>
-        {chain === null && outages.length === 0 && (
+        {chain === null && lane === undefined && findings.length === 0 && (
           <p class="soft">The arrow keys go from one decisive moment to the next.</p>
         )}
       </Kept>
     </div>
+  );
+}
+
+function Note({ run }: { run: Run }) {
+  const note = noteAt(run, time.value);
+  const text = note?.fact.text ?? run.lab.about;
+  return (
+    <Kept>
+      {text !== "" && (
+        <section aria-label="The lab says">
+          {note?.isPast ? (
+            // The cluster has changed since, so the note may contradict the headline.
+            <Fold label={`What the lab said at ${formatClock(note.fact.at)}`} folded>
+              {() => <p class="soft">{text}</p>}
+            </Fold>
+          ) : (
+            <>
+              <h2>The lab says</h2>
+              <p>{text}</p>
+            </>
+          )}
+        </section>
+      )}
+    </Kept>
   );
 }
 
@@ -100,30 +94,6 @@ function Causes({ run, chain }: { run: Run; chain: Chain }) {
           </li>
         ))}
       </ol>
-      {chain.proof !== undefined && <p class="soft">{chain.proof}</p>}
     </section>
-  );
-}
-
-function OutageCauses({ outage: { summary, causes, remedy, tried }, folded }: { outage: Outage; folded: boolean }) {
-  const changes = tried ?? (remedy === null ? [] : [{ text: remedy, helps: true }]);
-  if (causes.length === 0 && changes.length === 0) return <p>Outage: {summary}</p>;
-  return (
-    <Fold label={`Outage: ${summary}`} folded={folded}>
-      {() => (
-        <>
-          <ul class="soft">
-            {causes.map((cause, index) => (
-              <li key={index}>{cause}</li>
-            ))}
-          </ul>
-          {changes.map((change) => (
-            <p key={change.text}>
-              {change.helps ? "Remedy" : "Tried"}: {describeChange(change)}.
-            </p>
-          ))}
-        </>
-      )}
-    </Fold>
   );
 }

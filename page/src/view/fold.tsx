@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { Kept } from "./kept.tsx";
 
 interface Props {
-  readonly label: string;
+  readonly label: ComponentChildren;
   /** Holds until the user chooses. */
   readonly folded: boolean;
   children(): ComponentChildren;

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { ClusterLegend } from "../cluster/legend.tsx";
-import { Cross, PauseMark } from "../picture/marks.tsx";
+import { Cross, FindingMark, PauseMark } from "../picture/marks.tsx";
 import { offersWhatIf } from "./what-if-file.tsx";
 
 const TERMS: readonly (readonly [string, string])[] = [
@@ -83,6 +83,10 @@ function Symbols() {
         <Sample meaning="dies; is paused">
           <Cross x={15} y={11} size={7} />
           <PauseMark x={45} y={11} size={7} />
+        </Sample>
+        <Sample meaning="an error; another finding, such as an outage">
+          <FindingMark x={15} y={11} size={7} isGrave />
+          <FindingMark x={45} y={11} size={7} isGrave={false} />
         </Sample>
         <Sample meaning="the high watermark; orange records lie above it">
           <path class="waits" d="M20 14L60 2V14Z" />

@@ -15,11 +15,14 @@ interface ScreenProps {
   readonly sentence?: ComponentChildren;
   readonly stage: ComponentChildren;
   readonly tabs: readonly Tab[];
+  /** True if a phone shows the side pane above the cluster. */
+  readonly isPaneFirst?: boolean;
   readonly timeline?: ComponentChildren;
   readonly footer?: ComponentChildren;
 }
 
-export function Screen({ title, heading, tools, banner, sentence, stage, tabs, timeline, footer }: ScreenProps) {
+export function Screen(props: ScreenProps) {
+  const { title, heading, tools, banner, sentence, stage, tabs, isPaneFirst, timeline, footer } = props;
   useEffect(() => {
     document.title = `${title} · Highwater`;
   }, [title]);
@@ -51,7 +54,11 @@ export function Screen({ title, heading, tools, banner, sentence, stage, tabs, t
           </button>
         </div>
       </header>
-      <main data-tab={selectedTab(tabs)?.id} data-wide-pane={selectedTab(tabs)?.wide === true}>
+      <main
+        data-tab={selectedTab(tabs)?.id}
+        data-wide-pane={selectedTab(tabs)?.wide === true}
+        data-pane-first={isPaneFirst}
+      >
         <div class="top">
           {banner}
           {sentence}

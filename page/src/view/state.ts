@@ -1,6 +1,7 @@
 /** View state. Rendering depends only on these signals. */
 
 import { batch, computed, signal } from "@preact/signals";
+import { withFindings } from "../run/findings.ts";
 import { findMessage } from "../run/messages.ts";
 import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
@@ -51,7 +52,7 @@ export const followedMessage = computed(() => {
 
 export const moments = computed(() => {
   const [current, subject] = [run.value, currentSubject.value];
-  return current === null || subject === null ? [] : keyMoments(current, subject);
+  return current === null || subject === null ? [] : withFindings(current, keyMoments(current, subject));
 });
 
 /** Initial view of a run; null fields use the default. */

@@ -20,7 +20,7 @@ export function Tables({ run }: { run: Run }) {
       <SkippedCheckers run={run} />
       {run.violations.length > 0 && (
         <Section title={`What the checkers found: ${list(run)}`}>
-          <Findings run={run} />
+          <Violations run={run} />
         </Section>
       )}
       {run.film.results?.invariants !== undefined && (
@@ -126,7 +126,7 @@ function Invariants({ run }: { run: Run }) {
   );
 }
 
-function Findings({ run }: { run: Run }) {
+function Violations({ run }: { run: Run }) {
   return (
     <ul class="findings">
       {run.violations.map((found) => (
@@ -135,8 +135,6 @@ function Findings({ run }: { run: Run }) {
           {found.name === INVARIANT ? `"${found.subject}"` : `on ${found.subject}`}
           {found.count > 1 && `, ${formatCount(found.count)} times`}, at <Moment at={found.at} /> {guaranteeOf(found)}
           <p>{found.explanation}</p>
-          {found.proof !== null && <p>{found.proof}</p>}
-          {found.remedy !== null && <p>What would have prevented it: {found.remedy}.</p>}
         </li>
       ))}
     </ul>

@@ -4,7 +4,6 @@ import { AskTheClass, cardIndex, cards, Lesson } from "../lesson/lesson.tsx";
 import { ShellPane } from "../play/pane.tsx";
 import { ProgramOutput } from "../program/output.tsx";
 import type { Run } from "../run/run.ts";
-import { CommandOutput } from "./command-output.tsx";
 import { Editor } from "./editor.tsx";
 import { Explanation } from "./explanation.tsx";
 import { Help, Keys } from "./help.tsx";
@@ -50,7 +49,7 @@ function Why({ run }: { run: Run }) {
   if (followedMessage.value !== null) return <MessageTrace run={run} index={followedMessage.value} />;
   return (
     <div class="stack why">
-      {subject === null ? <CommandOutput run={run} /> : <Explanation run={run} subject={subject} />}
+      <Explanation run={run} subject={subject} />
       {run.film.focus === undefined && subject?.kind !== "program" && <AskTheClass run={run} />}
     </div>
   );

@@ -1,15 +1,23 @@
-//! Locates the reason why a run has failed, or fails an audit: its subject, its moment and its headline.
+//! Gives each finding of the report its picture and its moment, and opens a failed run at its first error.
+//!
+//! The report has chosen and ordered the findings. The moment is that of the harm, which can be long before a check has
+//! seen it: only the end of a run proves that a message is lost.
 
 use std::cmp::Reverse;
 
+use account::Verdict;
 use history::film::format::{Focus, FocusKind, Harm};
 use scenario::Checker;
 
 use crate::Subject;
 use crate::claim::Claim;
 use crate::headline::{self, Headline};
-use crate::run::{Finding, Partition, Run};
+use crate::run::{Finding, Partition, Run, Violation};
 use crate::spans::Micros;
+use crate::words::shortened;
+
+/// The characters that fit below a headline.
+const DETAIL_LENGTH: usize = 200;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
@@ -17,36 +25,75 @@ pub(crate) struct Failure {
     pub at: Micros,
     /// Replaces the subject's own headline from `at` until this time.
     pub headline: Option<(Headline, Micros)>,
-    /// The index of the finding that it is.
-    pub finding: Option<usize>,
+    /// The index of the violation that it is.
+    pub violation: Option<usize>,
+}
+
+/// Returns the moment of a finding, and the subject that shows it, if any does.
+pub(crate) fn place(run: &Run, finding: usize) -> (Micros, Option<Subject>) {
+    if let Some(failure) = Failure::of_finding(run, finding, &|| None) {
+        return (failure.at, Some(failure.subject));
+    }
+
+    let finding = &run.findings[finding];
+    let of_violation = main_violation(run, finding).map(|index| run.violations[index].moment());
+    let of_outage = || finding.outages.first().map(|index| run.outages[*index].from.clamp(0, run.end));
+    (of_violation.or_else(of_outage).unwrap_or(run.end), None)
 }
 
 impl Failure {
     /// `fallback` returns the subject with the most important point, for a failure that names none.
     pub fn of(run: &Run, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
-        // A session goes on after an unmet expectation.
-        let focus = run.focus.as_ref().filter(|focus| run.failure.is_some() || focus.unmet.is_none());
+        // An audit names what it has examined, since one fault may harm several topics.
+        let audited =
+            run.focus.as_ref().filter(|it| it.unmet.is_none() && !it.harms.contains(&Harm::Invariant));
+        if let Some(failure) = audited.and_then(|focus| Failure::of_focus(run, focus, fallback)) {
+            return Some(failure);
+        }
+
+        // A run that has passed opens on the first invariant that it requires to break.
+        let finding = match run.failure {
+            Some(_) => run.findings.first().filter(|it| it.is_error || it.is_problem()).map(|_| 0),
+            None => focused_finding(run).filter(|index| !run.findings[*index].is_problem()),
+        };
+        Failure::of_finding(run, finding?, fallback)
+    }
+
+    fn of_finding(run: &Run, index: usize, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
+        let finding = &run.findings[index];
+        let focus = run.focus.as_ref().filter(|_| focused_finding(run) == Some(index));
+        let outage = finding.outages.first().map(|index| &run.outages[*index]);
+        let subject = |at: Micros| {
+            let focused = focus.and_then(|focus| subject_of(run, focus, partitions_of(run, focus), at));
+            focused.or_else(|| named_subject(run, finding, at)).or_else(fallback)
+        };
+
+        if let Some(index) = main_violation(run, finding) {
+            let violation = &run.violations[index];
+            // Of the pictures of a violation's own partition, the fallback tells the best.
+            return match run.partition_named(&violation.subject).filter(|_| !violation.is_invariant()) {
+                Some(_) => Failure::of_violation(run, index, fallback),
+                None => Failure::of_violation(run, index, &|| subject(violation.at)),
+            };
+        }
         if let Some(failure) = focus.and_then(|focus| Failure::of_focus(run, focus, fallback)) {
             return Some(failure);
         }
-        let why = run.failure.as_ref()?;
-        // `finally.violations` can also rule out a finding that the settings allow.
-        let is_named = |found: &Finding| why.starts_with(&found.name) && why.contains(&found.subject);
-        let named = run.findings.iter().position(|found| is_named(found) && !found.guaranteed);
-        if let Some(index) =
-            run.findings.iter().position(|found| found.guaranteed && !found.is_invariant()).or(named)
-        {
-            return Failure::of_finding(run, index, fallback);
+        if let Some(outage) = outage {
+            let from = outage.from.clamp(0, run.end);
+            return Some(Failure::new(subject(from)?, from));
         }
-        let (first, rest) = why.split_once(". ").unwrap_or((why, ""));
-        let detail = (!rest.is_empty()).then(|| Claim::Quote { quote: rest.to_owned() });
+
         let leaderless = run.created_partitions().find(|it| it.at(run.end).leader.is_none());
-        let subject = leaderless.map(|it| Subject::Isr(it.index)).or_else(fallback)?;
-        Some(Failure::new(subject, run.end).saying(run, Claim::RunFailed { why: first.to_owned() }, detail))
+        let subject = leaderless.map(|it| Subject::Isr(it.index)).or_else(|| subject(run.end))?;
+        let detail =
+            finding.what.lines().next().map(|line| Claim::Quote { quote: shortened(line, DETAIL_LENGTH) });
+        let why = finding.claim.split(". ").next().unwrap_or_default().to_owned();
+        Some(Failure::new(subject, run.end).saying(run, Claim::RunFailed { why }, detail))
     }
 
     fn new(subject: Subject, at: Micros) -> Failure {
-        Failure { subject, at, headline: None, finding: None }
+        Failure { subject, at, headline: None, violation: None }
     }
 
     /// Sets a headline that holds until the subject's next turn.
@@ -86,10 +133,6 @@ impl Failure {
     }
 
     fn of_focus(run: &Run, focus: &Focus, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
-        if focus.harms.contains(&Harm::Invariant) {
-            return Failure::of_invariant(run, focus, fallback);
-        }
-
         let unmet = focus.unmet.clone().map(|(expected, found)| Claim::Unmet { expected, found });
         if let Some(mut failure) = focus.harms.iter().find_map(|harm| Failure::of_harm(run, focus, *harm)) {
             if let Some((headline, _)) = &mut failure.headline {
@@ -104,36 +147,25 @@ impl Failure {
         Some(Failure::new(subject, run.end).saying(run, unmet, detail))
     }
 
-    /// Opens on the invariant that has failed the run. A run that requires broken invariants opens on the first.
-    fn of_invariant(run: &Run, focus: &Focus, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
-        let is_reason = |found: &Finding| {
-            run.failure
-                .as_ref()
-                .is_none_or(|why| why.starts_with(&account::invariant_title(&found.subject, 0)))
-        };
-        let index = run.findings.iter().position(|found| found.is_invariant() && is_reason(found))?;
-        let subject = subject_of(run, focus, partitions_of(run, focus), run.findings[index].at);
-        Failure::of_finding(run, index, &|| subject.or_else(fallback))
-    }
-
     fn of_harm(run: &Run, focus: &Focus, harm: Harm) -> Option<Failure> {
         let partitions = partitions_of(run, focus);
-        let finding = |checkers: &[Checker]| {
-            let is_own = |it: &Finding| {
+        let violation = |checkers: &[Checker]| {
+            let is_own = |it: &Violation| {
                 focus.kind == FocusKind::Quorum || partitions.iter().any(|own| own.name == it.subject)
             };
             let index = run
-                .findings
+                .violations
                 .iter()
                 .position(|it| is_own(it) && it.checker().is_some_and(|it| checkers.contains(&it)))?;
-            Failure::of_finding(run, index, &|| None)
+            Failure::of_violation(run, index, &|| None)
         };
         match harm {
-            Harm::Loss if focus.kind == FocusKind::Quorum => finding(&[Checker::CommittedMetadataNeverLost]),
-            Harm::Loss => {
-                Failure::of_loss(run, &partitions).or_else(|| finding(&[Checker::LostWrite, Checker::Unseen]))
+            Harm::Loss if focus.kind == FocusKind::Quorum => {
+                violation(&[Checker::CommittedMetadataNeverLost])
             }
-            Harm::Duplicate => finding(&[Checker::Duplicate]),
+            Harm::Loss => Failure::of_loss(run, &partitions)
+                .or_else(|| violation(&[Checker::LostWrite, Checker::Unseen])),
+            Harm::Duplicate => violation(&[Checker::Duplicate]),
             Harm::Outage => Failure::of_outage(run, focus),
             Harm::Missed | Harm::Reprocessed => {
                 let index = group_of(run, focus)?;
@@ -174,7 +206,8 @@ impl Failure {
         let is_own = |process: &str| {
             process == focus.name || run.client(process).is_some_and(|it| it.name == focus.name)
         };
-        let outage = run.outages.iter().find(|outage| is_own(&outage.client))?;
+        let worst_first = run.findings.iter().flat_map(|finding| &finding.outages);
+        let outage = worst_first.map(|index| &run.outages[*index]).find(|outage| is_own(&outage.client))?;
         let [from, to] = [outage.from, outage.to].map(|at| at.clamp(0, run.end));
         // Halfway through, the cluster has noticed the fault, and the consequences show.
         let at = outage.explained_at.filter(|at| (from..=to).contains(at)).unwrap_or(from.midpoint(to));
@@ -198,9 +231,9 @@ impl Failure {
         Some(failure)
     }
 
-    fn of_finding(run: &Run, index: usize, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
-        let found = &run.findings[index];
-        if let Some(lane) = run.lanes.iter().position(|lane| lane.finding == *found) {
+    fn of_violation(run: &Run, index: usize, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
+        let found = &run.violations[index];
+        if let Some(lane) = run.lanes.iter().position(|lane| lane.violation == *found) {
             return Some(Failure::new(Subject::Program(lane), run.lanes[lane].opening));
         }
         let partition = run.partition_named(&found.subject).filter(|_| !found.is_invariant());
@@ -220,11 +253,34 @@ impl Failure {
             },
             None => fallback()?,
         };
-        let [warning, detail] = headline::finding_claims(found);
-        let failure =
-            Failure::new(subject, found.appended.unwrap_or(found.at)).saying(run, warning, [detail]);
-        Some(Failure { finding: Some(index), ..failure })
+        let [warning, detail] = headline::violation_claims(found);
+        let failure = Failure::new(subject, found.moment()).saying(run, warning, [detail]);
+        Some(Failure { violation: Some(index), ..failure })
     }
+}
+
+/// Returns the violation that stands for a finding. An invariant only follows from the others.
+fn main_violation(run: &Run, finding: &Finding) -> Option<usize> {
+    finding.violations.iter().copied().min_by_key(|index| run.violations[*index].is_invariant())
+}
+
+/// Returns the finding whose condition the film's focus describes: an unmet expectation or a broken invariant.
+fn focused_finding(run: &Run) -> Option<usize> {
+    let focus = run.focus.as_ref()?;
+    let has_invariant =
+        |it: &Finding| it.violations.iter().any(|index| run.violations[*index].is_invariant());
+    run.findings.iter().position(|finding| match focus.unmet {
+        Some(_) => finding.is_problem() && finding.rule == Verdict::Expectation.name(),
+        None => focus.harms.contains(&Harm::Invariant) && has_invariant(finding),
+    })
+}
+
+/// Returns the group of a finding's first subject, or else the one of its partitions that is in the worst state.
+fn named_subject(run: &Run, finding: &Finding, at: Micros) -> Option<Subject> {
+    let name = finding.subjects.first()?.strip_prefix("group ");
+    let group = run.groups.iter().position(|group| Some(&*group.name) == name);
+    let partitions = finding.subjects.iter().filter_map(|name| run.partition_named(name)).collect();
+    group.map(Subject::Group).or_else(|| worst_partition(run, partitions, at))
 }
 
 fn client_of<'a>(run: &'a Run, focus: &Focus) -> Option<&'a history::film::format::Client> {
@@ -253,11 +309,14 @@ fn subject_of(run: &Run, focus: &Focus, partitions: Vec<&Partition>, at: Micros)
     if focus.kind == FocusKind::Quorum {
         return run.quorums.iter().position(|quorum| quorum.cluster == focus.name).map(Subject::Quorum);
     }
+    group_of(run, focus).map(Subject::Group).or_else(|| worst_partition(run, partitions, at))
+}
+
+fn worst_partition(run: &Run, partitions: Vec<&Partition>, at: Micros) -> Option<Subject> {
     let health = |partition: &&Partition| {
         let state = partition.at(at);
         let runs = |id: &i32| run.broker(&partition.cluster, *id).runs(at);
         (state.leader.as_ref().is_some_and(runs), state.isr.iter().filter(|id| runs(id)).count())
     };
-    let worst = partitions.into_iter().min_by_key(health).map(|partition| Subject::Isr(partition.index));
-    group_of(run, focus).map(Subject::Group).or(worst)
+    partitions.into_iter().min_by_key(health).map(|partition| Subject::Isr(partition.index))
 }

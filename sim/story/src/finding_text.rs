@@ -124,7 +124,11 @@ impl Lane {
         format!(
             "{} {}",
             self.message.as_deref().unwrap_or("A record"),
-            if self.is_partial { "lacks a result" } else { harm(self.finding.checker(), self.is_of_input()) }
+            if self.is_partial {
+                "lacks a result"
+            } else {
+                harm(self.violation.checker(), self.is_of_input())
+            }
         )
     }
 

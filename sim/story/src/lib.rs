@@ -6,7 +6,7 @@
 //! 1. [`run`] reconstructs the state over time from the film's [`Document`], so a film of an earlier build gets a story too.
 //! 2. `headline` selects a [`Claim`] only where that state shows it. There is no fallback: what the film does not tell is
 //!    not said. `text` words the claims, and `why` builds the chains.
-//! 3. `failure` finds the subject and the moment at which a failed run opens.
+//! 3. `failure` gives each finding its subject and its moment. A failed run opens at the first.
 //! 4. `stored` writes the result.
 //!
 //! `sim/tests/claims` checks every claim against the nodes and clients of the run itself.
@@ -255,13 +255,13 @@ impl Told<'_> {
 
     /// Returns each headline with the time from which it holds.
     pub fn headlines(&self) -> Vec<(Micros, Headline)> {
-        let findings = self.run.findings.iter().map(|found| found.at);
+        let violations = self.run.violations.iter().map(|found| found.at);
         let times =
             [self.narrator.turns(), self.narrator.onsets(), self.narrator.changes(), vec![self.run.end]];
         let mut headlines: Vec<(Micros, Headline)> = Vec::new();
         let failure = self.failure.and_then(|it| Some([it.at, it.headline.as_ref()?.1]));
         for at in
-            self.in_order(times.into_iter().flatten().chain(findings).chain(failure.into_iter().flatten()))
+            self.in_order(times.into_iter().flatten().chain(violations).chain(failure.into_iter().flatten()))
         {
             let headline = self.headline(at);
             if headlines.last().is_none_or(|(_, last)| *last != headline) {
@@ -285,8 +285,8 @@ impl Told<'_> {
         let lasts = times
             .chunk_by(|one, next| !is_lane && next - one < ONE_CHANGE)
             .map(|change| change[change.len() - 1]);
-        let findings = self.run.findings.iter().map(|found| found.at);
-        self.in_order(lasts.chain(findings).chain([self.opening(), self.run.end]))
+        let violations = self.run.violations.iter().map(|found| found.at);
+        self.in_order(lasts.chain(violations).chain([self.opening(), self.run.end]))
     }
 
     /// Returns true if the time should get more room on the axis.
@@ -296,7 +296,8 @@ impl Told<'_> {
 
     pub fn chains(&self) -> Vec<Chain> {
         let mut chains = why::chains(self.run, self.subject);
-        if let Some(chain) = self.failure.and_then(|it| why::finding_chain(self.run, it.finding?, it.at)) {
+        if let Some(chain) = self.failure.and_then(|it| why::violation_chain(self.run, it.violation?, it.at))
+        {
             chains.retain(|other| other.from != chain.from);
             chains.insert(chains.partition_point(|other| other.from < chain.from), chain);
         }
@@ -312,7 +313,7 @@ impl Told<'_> {
         if self.run.failure.is_none() || point >= Point::ProgramFinding {
             return at.clamp(0, self.run.end);
         }
-        self.run.findings.iter().find(|found| found.guaranteed).map_or(self.run.end, |found| found.at)
+        self.run.violations.iter().find(|found| found.guaranteed).map_or(self.run.end, |found| found.at)
     }
 
     fn point(&self) -> (Point, Micros) {

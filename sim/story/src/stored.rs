@@ -12,18 +12,27 @@ use crate::run::{Lane, Owner};
 use crate::spans::Micros;
 use crate::text::Part;
 use crate::why::Dated;
-use crate::{Story, Subject};
+use crate::{Story, Subject, failure};
 
 #[derive(Serialize)]
 struct Stored {
     /// An index into `subjects`.
     opening: Option<usize>,
     subjects: Vec<StoredSubject>,
+    /// One for each of the film's findings.
+    places: Vec<Place>,
     claims: Vec<StoredClaim>,
     curves: BTreeMap<usize, StoredCurve>,
     causes: Vec<StoredCause>,
     outcome: Vec<String>,
     notes: Vec<Note>,
+}
+
+#[derive(Serialize)]
+struct Place {
+    at: Micros,
+    /// The key of the subject that shows the finding.
+    subject: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -58,11 +67,11 @@ struct StoredLane {
 
 impl StoredLane {
     fn of(lane: &Lane) -> StoredLane {
-        let Lane { name, partition, message, input, finding, .. } = lane.clone();
+        let Lane { name, partition, message, input, violation, .. } = lane.clone();
         // The headline has the advice.
-        let facts = lane.mistake.advice().and_then(|advice| finding.explanation.strip_suffix(advice));
-        let explanation = facts.unwrap_or(&finding.explanation).trim_end().to_owned();
-        let proof = finding.proof["text"].as_str().map(str::to_owned);
+        let facts = lane.mistake.advice().and_then(|advice| violation.explanation.strip_suffix(advice));
+        let explanation = facts.unwrap_or(&violation.explanation).trim_end().to_owned();
+        let proof = violation.proof["text"].as_str().map(str::to_owned);
         StoredLane {
             name,
             partition,
@@ -184,6 +193,7 @@ impl Story {
                 .opening()
                 .and_then(|(best, _)| subjects.iter().position(|subject| *subject == best)),
             subjects: subjects.iter().map(|subject| self.store(*subject, &mut tables)).collect(),
+            places: (0..self.run.findings.len()).map(|finding| self.place(finding)).collect(),
             curves: tables
                 .used
                 .into_iter()
@@ -195,6 +205,11 @@ impl Story {
             notes: self.notes(),
         };
         serde_json::to_string(&stored).expect("all keys of a story are strings or integers")
+    }
+
+    fn place(&self, finding: usize) -> Place {
+        let (at, subject) = failure::place(&self.run, finding);
+        Place { at, subject: subject.map(|subject| self.key(subject)) }
     }
 
     fn store(&self, subject: Subject, tables: &mut Tables) -> StoredSubject {

@@ -8,7 +8,7 @@ use history::film::format::{Fact, Kind};
 use serde_json::Value;
 
 use crate::Subject;
-use crate::headline::finding_claims;
+use crate::headline::violation_claims;
 use crate::run::{Commit, Group, Message, Partition, Reason, Run, Skipped};
 use crate::spans::Micros;
 use crate::words::{count, duration, shortened, timestamp};
@@ -179,12 +179,12 @@ pub(crate) fn chains(run: &Run, subject: Subject) -> Vec<Chain> {
     chains
 }
 
-/// Returns the chain of a finding for the time at which it happened, which may be before a checker saw it.
-pub(crate) fn finding_chain(run: &Run, violation: usize, at: Micros) -> Option<Chain> {
+/// Returns the chain of a violation for the time at which it happened, which may be before a checker saw it.
+pub(crate) fn violation_chain(run: &Run, violation: usize, at: Micros) -> Option<Chain> {
     let mut chain = chain_of(run, run.facts.iter().position(|it| it.kind == Kind::Violation { violation })?);
     (chain.from, chain.links[0].at) = (at, at);
-    let [finding, _] = finding_claims(&run.findings[violation]);
-    chain.links[0].cause.text = finding.text(run, at);
+    let [violation, _] = violation_claims(&run.violations[violation]);
+    chain.links[0].cause.text = violation.text(run, at);
     chain.links.retain(|link| link.at <= at);
     chain.links.sort_by_key(|link| Reverse(link.at));
     Some(chain)
@@ -220,8 +220,8 @@ fn chain_of(run: &Run, index: usize) -> Chain {
         };
         chain
             .links
-            .extend(run.results.invariant_causes(&run.findings[violation]).into_iter().flatten().map(link));
-        chain.adopt(run, &run.findings[violation].proof);
+            .extend(run.results.invariant_causes(&run.violations[violation]).into_iter().flatten().map(link));
+        chain.adopt(run, &run.violations[violation].proof);
     }
     // Alone under a question, the fact would read as the answer.
     if chain.links.len() == 1 && chain.proof.is_none() {
@@ -319,7 +319,8 @@ fn partition_chains(run: &Run, partition: &Partition) -> Vec<Chain> {
         partition.brokers.iter().map(|id| run.node_name(&partition.cluster, *id)).collect();
     let mut chains =
         chains_of(run, |fact| matches!(fact.kind, Kind::Process { .. }) && brokers.contains(&fact.who));
-    let is_own = |finding: usize| run.findings.get(finding).is_some_and(|it| it.subject == partition.name);
+    let is_own =
+        |violation: usize| run.violations.get(violation).is_some_and(|it| it.subject == partition.name);
     chains.extend(chains_of(run, |it| matches!(it.kind, Kind::Violation { violation } if is_own(violation))));
     let truncations =
         partition.replica_facts.iter().filter(|it| matches!(run.facts[**it].kind, Kind::Truncated { .. }));
@@ -425,7 +426,7 @@ fn loss_chain(run: &Run, partition: &Partition, message: &Message) -> Chain {
     chain
 }
 
-/// A partition has a finding for each reason that allows a loss. Of several, that of a loss shares a fault with it.
+/// A partition has a violation for each reason that allows a loss. Of several, that of a loss shares a fault with it.
 fn proof_of_loss<'a>(run: &'a Run, partition: &Partition, links: &[Dated]) -> Option<&'a Value> {
     let is_only = run.lost_writes(partition).count() == 1;
     let is_linked = |step: usize| links.iter().any(|link| link.step(run) == Some(step));

@@ -323,6 +323,9 @@ fn a_film_with_a_damaged_report_is_refused() {
     film["steps"] = json!([{ "index": 0, "verb": "wait", "held": null, "detail": "" }]);
     film["violations"] =
         json!([{ "name": "a", "promised": false, "at_seconds": 1, "subject": "b", "explanation": "c" }]);
+    film["findings"] = json!([{
+        "severity": "allowed", "rule": "a", "claim": "b", "what": "", "subjects": [], "violations": [0], "outages": [],
+    }]);
     film["results"]["mirrors"] = json!([]);
     for (pointer, value, part) in [
         ("/results/clients", json!({ "shop": {} }), "`results.clients`"),
@@ -331,6 +334,7 @@ fn a_film_with_a_damaged_report_is_refused() {
         ("/results/mirrors", json!([{ "source": "a" }]), "`results.mirrors`"),
         ("/steps/0/held", json!("no"), "`steps`"),
         ("/violations/0/at_seconds", Value::Null, "`violations`"),
+        ("/findings/0/violations/0", json!(1), "`findings`"),
     ] {
         let mut damaged = film.clone();
         *damaged.pointer_mut(pointer).unwrap() = value;

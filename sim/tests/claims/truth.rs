@@ -452,7 +452,7 @@ impl Truth<'_> {
                 })
             }
             Finding { name, subject } => {
-                self.last.violations.iter().zip(&self.run.findings).any(|(it, found)| {
+                self.last.violations.iter().zip(&self.run.violations).any(|(it, found)| {
                     let has_happened = it.at_seconds * 1e6 <= self.at as f64 + 1e3
                         || self.run.failure.is_some() && found.appended.is_some_and(|at| at <= self.at);
                     it.name == *name && it.subject == *subject && has_happened

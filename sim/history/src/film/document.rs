@@ -47,6 +47,8 @@ impl Film {
             digest: report.digest.clone(),
             kafka: json["kafka"].take(),
             verdict: report.verdict.name().to_owned(),
+            verdict_label: report.verdict_label(),
+            verdict_text: report.verdict_separator().to_owned() + &report.verdict_text(),
             why: report.reason.clone(),
             proof: json["proof"].take(),
             reproduce: report.reproduce.clone(),
@@ -61,8 +63,9 @@ impl Film {
             apis: self.apis(),
             results: take_results(&mut json),
             steps: take_list(&mut json, "steps"),
+            findings: take_list(&mut json, "findings"),
             violations: take_list(&mut json, "violations"),
-            outages: outages(&report.outages, &json["outages"], &self.focused_processes(scenario)),
+            outages: report.outages.iter().zip(take_list(&mut json, "outages")).map(outage).collect(),
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
             losses: self.losses.clone(),
             appends: self.columns(&self.appends, ["at", "process", "partition", "first", "last", "epoch"]),
@@ -105,14 +108,6 @@ impl Film {
             story: None,
             complete: true,
         }
-    }
-
-    fn focused_processes(&self, scenario: &Scenario) -> Vec<String> {
-        let Some(focus) = self.focus.as_ref().filter(|it| it.kind == format::FocusKind::Client) else {
-            return Vec::new();
-        };
-        let client = scenario.clients.iter().find(|client| client.name == focus.name);
-        client.map_or_else(|| vec![focus.name.clone()], Client::processes)
     }
 
     pub(super) fn instant(&self, at: Micros) -> SimTime {
@@ -265,14 +260,10 @@ fn take_list(report: &mut Value, key: &str) -> Vec<Value> {
     std::mem::take(report[key].as_array_mut().expect("the document of a run has this list"))
 }
 
-/// Returns the worst outage of each cause, those of the `focused` processes in preference and first.
-/// `json` has all of them, as `run --json` does.
-fn outages(all: &[OutageReport], json: &Value, focused: &[String]) -> Vec<format::Outage> {
+/// `json` is the same outage in the document of `run --json`.
+fn outage((outage, json): (&OutageReport, Value)) -> format::Outage {
     let micros = |seconds: f64| (seconds * 1e6).round() as i64;
-    let in_json = |outage: &OutageReport, key: &str| {
-        all.iter().position(|it| it == outage).map_or(Value::Null, |index| json[index][key].clone())
-    };
-    let convert = |outage: &OutageReport| format::Outage {
+    format::Outage {
         from: micros(outage.from_seconds),
         to: micros(outage.to_seconds),
         summary: account::outage::summary(outage),
@@ -282,14 +273,9 @@ fn outages(all: &[OutageReport], json: &Value, focused: &[String]) -> Vec<format
         partitions: outage.partitions.clone(),
         unsuccessful: outage.unsuccessful(),
         explained_at: outage.main_phase().map(|phase| micros(phase.from_seconds + phase.total_seconds / 2.0)),
-        proof: in_json(outage, "proof"),
-        tried: in_json(outage, "tried"),
-    };
-    let groups = account::outage::grouped(all);
-    let shown =
-        groups.iter().map(|group| *group.iter().find(|it| focused.contains(&it.client)).unwrap_or(&group[0]));
-    let (first, others): (Vec<_>, Vec<_>) = shown.partition(|it| focused.contains(&it.client));
-    first.into_iter().chain(others).map(convert).collect()
+        proof: json["proof"].clone(),
+        tried: json["tried"].clone(),
+    }
 }
 
 fn targets_coordinator(step: &Step) -> bool {

@@ -34,6 +34,12 @@ pub struct Document {
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub kafka: Value,
     pub verdict: String,
+    /// The first words of the terminal's last line, such as `NOT RECOVERED`.
+    #[serde(skip_deserializing)]
+    pub verdict_label: &'static str,
+    /// The rest of that line, with the separator.
+    #[serde(skip_deserializing)]
+    pub verdict_text: String,
     pub why: Option<String>,
     /// The proof for an unmet expectation or a cluster that did not recover, as in `run --json`.
     #[serde(default, skip_serializing_if = "Value::is_null")]
@@ -53,10 +59,12 @@ pub struct Document {
     /// The names of requests, by API key.
     #[serde(skip_deserializing)]
     pub apis: Map<String, Value>,
-    /// This and the next two are parts of the document of `run --json`, whose format [`reports::json`] defines.
+    /// This and the next three are parts of the document of `run --json`, whose format [`reports::json`] defines.
     pub results: Map<String, Value>,
     #[serde(default)]
     pub steps: Vec<Value>,
+    #[serde(default)]
+    pub findings: Vec<Value>,
     pub violations: Vec<Value>,
     #[serde(default)]
     pub outages: Vec<Outage>,
@@ -206,7 +214,7 @@ pub struct MessageName {
     pub key: Option<String>,
 }
 
-/// The worst of the outages that have one cause.
+/// An outage of the report. A film without `findings` has only the worst of those that have one cause.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Outage {

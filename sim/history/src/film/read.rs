@@ -125,6 +125,7 @@ fn damaged_part_of_report(document: &Document) -> Option<&'static str> {
         ("results.invariants", document.results.get("invariants").is_none_or(are_invariants)),
         ("steps", document.steps.iter().all(is_step)),
         ("violations", document.violations.iter().all(is_violation)),
+        ("findings", document.findings.iter().all(|finding| is_finding(finding, document))),
     ];
     parts.into_iter().find(|(_, is_valid)| !is_valid).map(|(key, _)| key)
 }
@@ -158,6 +159,17 @@ fn is_violation(violation: &Value) -> bool {
         && violation["promised"].is_boolean()
         && violation["at_seconds"].is_number()
         && violation.get("cluster").is_none_or(Value::is_string)
+}
+
+fn is_finding(finding: &Value, document: &Document) -> bool {
+    let are_indexes = |key: &str, length: usize| {
+        let is_index = |index: &Value| index.as_u64().is_some_and(|index| index < length as u64);
+        finding[key].as_array().is_some_and(|all| all.iter().all(is_index))
+    };
+    has(finding, &["severity", "rule", "claim", "what"], Value::is_string)
+        && finding["subjects"].as_array().is_some_and(|all| all.iter().all(Value::is_string))
+        && are_indexes("violations", document.violations.len())
+        && are_indexes("outages", document.outages.len())
 }
 
 fn has(object: &Value, keys: &[&str], is_valid: fn(&Value) -> bool) -> bool {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use history::film::format::{Kind, Link};
 
 use super::{
-    Headline, JUST_BEFORE, Narrator, Point, cut_claims, finding_headline, finding_point, status_changes,
-    status_since,
+    Headline, JUST_BEFORE, Narrator, Point, cut_claims, status_changes, status_since, violation_headline,
+    violation_point,
 };
 use crate::claim::Claim;
 use crate::curve::{Count, Episodes};
-use crate::run::{Finding, Group, Owner, Partition, Run, Skipped, Topic};
+use crate::run::{Group, Owner, Partition, Run, Skipped, Topic, Violation};
 use crate::spans::{self, Micros, Span};
 
 /// A lag is abnormal from when it exceeds the first number until it is down to the second.
@@ -24,7 +24,7 @@ pub(super) struct Readers<'a> {
     group: &'a Group,
     lagging: Episodes,
     cuts: Vec<&'a Link>,
-    findings: Vec<&'a Finding>,
+    violations: Vec<&'a Violation>,
 }
 
 impl<'a> Readers<'a> {
@@ -39,8 +39,8 @@ impl<'a> Readers<'a> {
             group,
             lagging: run.curve(group.lag).episodes(LAG.0, LAG.1, 0),
             cuts: run.cuts_between(&group.members, &nodes),
-            findings: run
-                .findings
+            violations: run
+                .violations
                 .iter()
                 .filter(|it| it.cluster == *cluster && it.explanation.contains(&named))
                 // The group's own headlines tell of missed messages, and say how it came to that.
@@ -175,8 +175,8 @@ impl<'a> Readers<'a> {
 
 impl Narrator for Readers<'_> {
     fn headline(&self, at: Micros) -> Headline {
-        if self.findings.iter().any(|found| found.at <= at)
-            && let Some(headline) = finding_headline(&self.findings, &self.turns(), at)
+        if self.violations.iter().any(|found| found.at <= at)
+            && let Some(headline) = violation_headline(&self.violations, &self.turns(), at)
         {
             return headline;
         }
@@ -318,6 +318,6 @@ impl Narrator for Readers<'_> {
             ),
         ];
         let points = points.into_iter().filter_map(|(point, at)| Some((point, at?)));
-        points.chain(finding_point(&self.findings, Point::GroupFinding)).collect()
+        points.chain(violation_point(&self.violations, Point::GroupFinding)).collect()
     }
 }

@@ -12,7 +12,7 @@ use history::film::format::Link;
 
 use crate::Subject;
 use crate::claim::Claim;
-use crate::run::{Finding, Process, Run, Status};
+use crate::run::{Process, Run, Status, Violation};
 use crate::spans::Micros;
 
 /// The claims above a picture.
@@ -134,19 +134,19 @@ fn cut_claims<'a>(cuts: &'a [&Link], at: Micros) -> impl Iterator<Item = Claim> 
     cuts.iter().filter(move |cut| cut.holds_at(at)).take(2).map(claim)
 }
 
-/// Returns the headline for the last finding, until the subject's next turn.
-fn finding_headline(findings: &[&Finding], turns: &[Micros], at: Micros) -> Option<Headline> {
+/// Returns the headline for the last violation, until the subject's next turn.
+fn violation_headline(violations: &[&Violation], turns: &[Micros], at: Micros) -> Option<Headline> {
     let found =
-        findings.iter().filter(|found| found.at <= at).max_by_key(|found| (found.at, found.guaranteed))?;
+        violations.iter().filter(|found| found.at <= at).max_by_key(|found| (found.at, found.guaranteed))?;
     if turns.iter().any(|turn| found.at < *turn && *turn <= at) {
         return None;
     }
-    let [warning, detail] = finding_claims(found);
+    let [warning, detail] = violation_claims(found);
     Some(Headline { summary: Vec::new(), warning: vec![warning], detail: vec![detail] })
 }
 
-/// Returns a finding in plain words, and the beginning of its explanation.
-pub(crate) fn finding_claims(found: &Finding) -> [Claim; 2] {
+/// Returns a violation in plain words, and the beginning of its explanation.
+pub(crate) fn violation_claims(found: &Violation) -> [Claim; 2] {
     let mut sentences = found.explanation.split_inclusive(". ");
     let mut quote = sentences.next().unwrap_or_default().to_owned();
     quote.extend(sentences.next().filter(|second| quote.len() + second.len() <= 200));
@@ -156,9 +156,9 @@ pub(crate) fn finding_claims(found: &Finding) -> [Claim; 2] {
     ]
 }
 
-/// Returns the point of the first finding. One that breaks a guarantee comes before all else.
-fn finding_point(findings: &[&Finding], point: Point) -> Option<(Point, Micros)> {
+/// Returns the point of the first violation. One that breaks a guarantee comes before all else.
+fn violation_point(violations: &[&Violation], point: Point) -> Option<(Point, Micros)> {
     let broken =
-        findings.iter().find(|found| found.guaranteed).map(|found| (Point::BrokenGuarantee, found.at));
-    broken.or_else(|| findings.first().map(|found| (point, found.at)))
+        violations.iter().find(|found| found.guaranteed).map(|found| (Point::BrokenGuarantee, found.at));
+    broken.or_else(|| violations.first().map(|found| (point, found.at)))
 }

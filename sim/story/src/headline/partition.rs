@@ -7,13 +7,13 @@ use wire::ErrorCode;
 
 use super::change::{Changes, Effect};
 use super::{
-    Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, finding_headline, finding_point, mirror,
-    status_changes, status_since,
+    Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, cut_claims, mirror, status_changes, status_since,
+    violation_headline, violation_point,
 };
 use crate::claim::Claim;
 use crate::curve::{Count, Curve, Episodes};
 use crate::outcome;
-use crate::run::{Commit, Finding, Leadership, Partition, Process, Reason, Run, Status, Topic};
+use crate::run::{Commit, Leadership, Partition, Process, Reason, Run, Status, Topic, Violation};
 use crate::spans::{self, Micros};
 
 /// A producer's queue is abnormal from when it exceeds the first number until it is down to the second.
@@ -39,7 +39,7 @@ pub(super) struct Replicas<'a> {
     watermark_unknown: Episodes,
     cuts: Vec<&'a Link>,
     faults: Vec<&'a HostFault>,
-    findings: Vec<&'a Finding>,
+    violations: Vec<&'a Violation>,
     /// The keys that came here from another partition: the time, the key and that partition.
     arrivals: Vec<(Micros, i64, &'a Partition)>,
     /// The first time at which a key of the topic was in two partitions.
@@ -69,7 +69,7 @@ impl<'a> Replicas<'a> {
             watermark_unknown: Curve::of_values(unknown).positive(),
             cuts: run.cuts_between(&brokers, &peers),
             faults: run.faults.iter().filter(|fault| peers.contains(&fault.process)).collect(),
-            findings: run.findings.iter().filter(|found| found.subject == partition.name).collect(),
+            violations: run.violations.iter().filter(|found| found.subject == partition.name).collect(),
             arrivals: {
                 let own = topic.key_moves.iter().filter(|moved| moved.to == partition.index);
                 own.map(|moved| (moved.at, moved.key, &run.partitions[moved.from])).collect()
@@ -507,8 +507,8 @@ impl Narrator for Replicas<'_> {
         if let Some(headline) = mirror::headline(self.run, partition).filter(|_| at >= self.run.end) {
             return headline;
         }
-        if self.findings.iter().any(|found| found.at <= at)
-            && let Some(headline) = finding_headline(&self.findings, &self.turns(), at)
+        if self.violations.iter().any(|found| found.at <= at)
+            && let Some(headline) = violation_headline(&self.violations, &self.turns(), at)
         {
             return headline;
         }
@@ -638,13 +638,13 @@ impl Narrator for Replicas<'_> {
             let lost_power =
                 self.partition.brokers.iter().any(|id| !self.broker(*id).power_losses.is_empty());
             let lost = lost.map(|at| (Point::Lost, at.max(removed.filter(|_| !lost_power).unwrap_or(0))));
-            let found = finding_point(&self.findings, Point::LogFinding)
+            let found = violation_point(&self.violations, Point::LogFinding)
                 .filter(|_| removed.is_some() || lost.is_some());
             return lost.into_iter().chain(found).chain(removed.map(|at| (Point::Nothing, at))).collect();
         }
         let points = self.replica_points().into_iter().chain(self.message_points());
         let points = points.filter_map(|(point, at)| Some((point, at?)));
-        let found = finding_point(&self.findings, Point::PartitionFinding);
+        let found = violation_point(&self.violations, Point::PartitionFinding);
         // The picture of the logs shows a loss or a truncation better.
         points
             .chain(found.filter(|_| removed.is_none() && !self.has(self.partition.lost, self.run.end)))

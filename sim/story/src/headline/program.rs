@@ -16,22 +16,24 @@ impl Narrator for &Lane {
             let Mark { at, who, text, .. } = self.mark(index);
             Claim::Step { at, who, predicate: text }
         });
-        let checker = self.finding.checker();
+        let checker = self.violation.checker();
         let action = self.decisive.map(|index| &self.steps[index].action);
         let predicate =
             finding_text::mistake(self.mistake).or_else(|| finding_text::observation(checker, action));
         let cause = match self.mistake {
-            Mistake::Cluster => Some(format!("the cluster is the cause, not {}", self.finding.subject)),
-            _ => predicate.map(|predicate| format!("{} {predicate}", self.finding.subject)),
+            Mistake::Cluster => Some(format!("the cluster is the cause, not {}", self.violation.subject)),
+            _ => predicate.map(|predicate| format!("{} {predicate}", self.violation.subject)),
         };
         let mistake = Claim::Mistake { mistake: self.mistake, harm: self.harm(), cause };
         if at < self.moment() {
-            let untouched =
-                || Claim::Untouched { program: self.finding.subject.clone(), message: self.message.clone() };
+            let untouched = || Claim::Untouched {
+                program: self.violation.subject.clone(),
+                message: self.message.clone(),
+            };
             return Headline { summary: vec![step.unwrap_or_else(untouched)], ..Headline::default() };
         }
         let count =
-            Some(self.finding.count).filter(|count| *count > 1).map(|count| Claim::Occurrences { count });
+            Some(self.violation.count).filter(|count| *count > 1).map(|count| Claim::Occurrences { count });
         let advice = self.mistake.advice().map(|advice| Claim::Advice { advice });
         let detail = [step, count, advice].into_iter().flatten().collect();
         Headline { summary: Vec::new(), warning: vec![mistake], detail }
@@ -54,7 +56,7 @@ impl Narrator for &Lane {
     }
 
     fn points(&self) -> Vec<(Point, Micros)> {
-        let point = if self.finding.guaranteed { Point::BrokenGuarantee } else { Point::ProgramFinding };
+        let point = if self.violation.guaranteed { Point::BrokenGuarantee } else { Point::ProgramFinding };
         vec![(point, self.opening)]
     }
 }

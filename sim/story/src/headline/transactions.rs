@@ -1,12 +1,12 @@
 //! The claims about the transactional records of a partition.
 
 use super::{
-    Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, finding_headline, finding_point, status_changes,
-    status_since,
+    Headline, JUST_BEFORE, NOTICEABLE, Narrator, Point, status_changes, status_since, violation_headline,
+    violation_point,
 };
 use crate::claim::Claim;
 use crate::curve::Episodes;
-use crate::run::{Finding, Partition, Process, Run, Transactions};
+use crate::run::{Partition, Process, Run, Transactions, Violation};
 use crate::spans::Micros;
 
 pub(super) struct Records<'a> {
@@ -15,7 +15,7 @@ pub(super) struct Records<'a> {
     transactions: &'a Transactions,
     open: Episodes,
     writers: Vec<&'a Process>,
-    findings: Vec<&'a Finding>,
+    violations: Vec<&'a Violation>,
 }
 
 impl<'a> Records<'a> {
@@ -28,15 +28,15 @@ impl<'a> Records<'a> {
             transactions,
             open: run.curve(transactions.open).positive(),
             writers: run.topics[partition.topic].producers.iter().map(|name| run.process(name)).collect(),
-            findings: run.findings.iter().filter(|found| found.subject == partition.name).collect(),
+            violations: run.violations.iter().filter(|found| found.subject == partition.name).collect(),
         }
     }
 }
 
 impl Narrator for Records<'_> {
     fn headline(&self, at: Micros) -> Headline {
-        if self.findings.iter().any(|found| found.at <= at)
-            && let Some(headline) = finding_headline(&self.findings, &self.turns(), at)
+        if self.violations.iter().any(|found| found.at <= at)
+            && let Some(headline) = violation_headline(&self.violations, &self.turns(), at)
         {
             return headline;
         }
@@ -95,13 +95,16 @@ impl Narrator for Records<'_> {
             down.filter_map(|down| Some((down.from, self.open.at(down.from)?.to.min(down.to) - JUST_BEFORE)));
         let torn = torn.filter(|(from, last)| last > from).max_by_key(|(from, last)| last - from);
         let torn = torn.map(|(_, last)| (Point::TornTransaction, last));
-        // A finding at the end of such a transaction is its consequence, unless it breaks a guarantee.
-        let found = finding_point(&self.findings, Point::TransactionFinding).map(|(point, at)| match torn {
-            Some((_, last)) if point != Point::BrokenGuarantee && (last..last + NOTICEABLE).contains(&at) => {
-                (point, last)
-            }
-            _ => (point, at),
-        });
+        // A violation at the end of such a transaction is its consequence, unless it breaks a guarantee.
+        let found =
+            violation_point(&self.violations, Point::TransactionFinding).map(|(point, at)| match torn {
+                Some((_, last))
+                    if point != Point::BrokenGuarantee && (last..last + NOTICEABLE).contains(&at) =>
+                {
+                    (point, last)
+                }
+                _ => (point, at),
+            });
         torn.into_iter().chain(found).collect()
     }
 }

@@ -1,16 +1,16 @@
-//! The lane of a program: its steps for the first message of a finding, and the one that is the mistake.
+//! The lane of a program: its steps for the first message of a violation, and the one that is the mistake.
 
 use history::film::format::{Action, Mistake, Trace, TraceStep};
 use scenario::Checker;
 
-use super::{Finding, Run};
+use super::{Run, Violation};
 use crate::spans::Micros;
 
 #[derive(Clone, Debug)]
 pub struct Lane {
-    /// The name of the program. That of its second finding ends in `/2`.
+    /// The name of the program. That of its second violation ends in `/2`.
     pub name: String,
-    pub finding: Finding,
+    pub violation: Violation,
     pub mistake: Mistake,
     pub message: Option<String>,
     /// The partition that has lost the result, or else that of the input.
@@ -30,7 +30,7 @@ pub struct Lane {
 impl Lane {
     /// Returns the time of the mistake.
     pub fn moment(&self) -> Micros {
-        self.decisive.map_or(self.finding.at, |index| self.steps[index].at)
+        self.decisive.map_or(self.violation.at, |index| self.steps[index].at)
     }
 
     /// Returns true if the message is a record or a request that the program was given, and not one of its own.
@@ -66,7 +66,7 @@ impl Lane {
         };
         let shows_harm = |index: &usize| {
             matches!(
-                (self.finding.checker(), &self.steps[*index].action),
+                (self.violation.checker(), &self.steps[*index].action),
                 (
                     Some(Checker::MissingResult),
                     Committed { .. } | ShareAcknowledged { .. } | Stated | Answered { .. }
@@ -83,20 +83,21 @@ impl Run {
     /// `commits` has the time, the partition and the offset of each commit that has taken effect.
     pub(super) fn read_lane(&mut self, trace: Trace, commits: &[[i64; 3]]) {
         let Trace { violation, mistake, message, mut partition, offset, partial, mut steps } = trace;
-        let finding = self.findings[violation].clone();
+        let violation = self.violations[violation].clone();
         let input = offset.map(|offset| (partition, offset));
         steps.iter_mut().for_each(|step| step.at = step.at.min(self.end));
-        if let Some((of, loss)) = steps.iter().find_map(|step| self.loss_after(step, &finding.cluster)) {
+        if let Some((of, loss)) = steps.iter().find_map(|step| self.loss_after(step, &violation.cluster)) {
             steps.insert(steps.partition_point(|step| step.at <= loss.at), loss);
             partition = of;
         }
-        let name = match self.lanes.iter().filter(|lane| lane.finding.subject == finding.subject).count() {
-            0 => finding.subject.clone(),
-            earlier => format!("{}/{}", finding.subject, earlier + 1),
+        let name = match self.lanes.iter().filter(|lane| lane.violation.subject == violation.subject).count()
+        {
+            0 => violation.subject.clone(),
+            earlier => format!("{}/{}", violation.subject, earlier + 1),
         };
         let mut lane = Lane {
             name,
-            finding,
+            violation,
             mistake,
             message,
             partition,

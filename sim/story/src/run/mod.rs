@@ -27,7 +27,7 @@ pub use partition::{Commit, Leadership, Partition, ReplicaState};
 pub use process::{Process, Status};
 pub use quorum::Quorum;
 pub(crate) use results::checker_named;
-pub use results::{Failover, Finding, Mirror, Results};
+pub use results::{Failover, Finding, Mirror, Results, Violation};
 pub use topic::{Message, Topic};
 pub use transactions::Transactions;
 
@@ -46,6 +46,8 @@ pub struct Run {
     pub facts: Vec<Fact>,
     pub losses: Vec<Loss>,
     pub outages: Vec<Outage>,
+    pub violations: Vec<Violation>,
+    /// The gravest first. A film of an earlier build has none.
     pub findings: Vec<Finding>,
     /// `None` if the film is too old to have them.
     pub links: Option<Vec<Link>>,
@@ -69,17 +71,18 @@ impl Run {
     pub(crate) fn read(mut document: Document) -> Result<Run, FilmError> {
         name_leaving_members(&mut document.facts);
         mark_failed_logins(&mut document.facts);
-        let findings = results::findings(&document);
+        let violations = results::violations(&document);
         let mut run = Run {
             title: document.scenario.title.clone(),
             seed: document.scenario.seed,
             end: document.end,
-            failure: results::failure(&document, &findings),
+            failure: results::failure(&document, &violations),
             targets_coordinator: document.scenario.targets_coordinator,
             processes: process::read(&document),
             nodes: document.nodes.clone(),
             clients: document.clients.clone(),
-            findings,
+            violations,
+            findings: results::findings(&document),
             facts: std::mem::take(&mut document.facts),
             losses: std::mem::take(&mut document.losses),
             outages: std::mem::take(&mut document.outages),

@@ -31,9 +31,30 @@ pub struct Failover {
     pub groups: Vec<(String, i64, i64)>,
 }
 
+/// A finding of the report. The page shows its words, so the story needs only what places it.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    pub is_error: bool,
+    pub rule: String,
+    pub claim: String,
+    pub what: String,
+    pub subjects: Vec<String>,
+    /// Indexes into the run's violations, the most direct first.
+    pub violations: Vec<usize>,
+    /// Indexes into the run's outages, the worst first.
+    pub outages: Vec<usize>,
+}
+
+impl Finding {
+    /// Returns true if no checker has found it and no client has waited, as with an unmet expectation.
+    pub(crate) fn is_problem(&self) -> bool {
+        self.violations.is_empty() && self.outages.is_empty()
+    }
+}
+
 /// A violation, with its time in the film.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Finding {
+pub struct Violation {
     pub at: Micros,
     /// The time at which its record was written, if that is the harm.
     pub appended: Option<Micros>,
@@ -47,7 +68,12 @@ pub struct Finding {
     pub proof: Value,
 }
 
-impl Finding {
+impl Violation {
+    /// Returns the time of the harm, which may be before a checker saw it.
+    pub(crate) fn moment(&self) -> Micros {
+        self.appended.unwrap_or(self.at)
+    }
+
     pub fn checker(&self) -> Option<Checker> {
         checker_named(&self.name)
     }
@@ -86,7 +112,7 @@ pub(crate) fn checker_named(name: &str) -> Option<Checker> {
 impl Results {
     pub(super) fn read(figures: Map<String, Value>) -> Results {
         let figures = Value::Object(figures);
-        let mirrors = figures["mirrors"].as_array().into_iter().flatten().map(mirror).collect();
+        let mirrors = items(&figures["mirrors"]).map(mirror).collect();
         Results { figures, mirrors }
     }
 
@@ -102,8 +128,8 @@ impl Results {
         self.figures["groups"][group]["missed"].as_i64()
     }
 
-    /// Returns the chain of causes of a finding that is a broken invariant, as in `run --json`.
-    pub(crate) fn invariant_causes(&self, found: &Finding) -> Option<&Vec<Value>> {
+    /// Returns the chain of causes of a violation that is a broken invariant, as in `run --json`.
+    pub(crate) fn invariant_causes(&self, found: &Violation) -> Option<&Vec<Value>> {
         let all = self.figures["invariants"].as_array().filter(|_| found.is_invariant())?;
         all.iter().find(|invariant| invariant["name"] == found.subject)?["causes"].as_array()
     }
@@ -134,7 +160,21 @@ fn mirror(mirror: &Value) -> Mirror {
 }
 
 pub(super) fn findings(document: &Document) -> Vec<Finding> {
+    let indexes = |all: &Value| items(all).map(|index| number(index) as usize).collect();
     let finding = |found: &Value| Finding {
+        is_error: found["severity"] == account::Severity::Error.label(),
+        rule: text(&found["rule"]),
+        claim: text(&found["claim"]),
+        what: text(&found["what"]),
+        subjects: items(&found["subjects"]).map(text).collect(),
+        violations: indexes(&found["violations"]),
+        outages: indexes(&found["outages"]),
+    };
+    document.findings.iter().map(finding).collect()
+}
+
+pub(super) fn violations(document: &Document) -> Vec<Violation> {
+    let violation = |found: &Value| Violation {
         at: ((found["at_seconds"].as_f64().unwrap_or(0.0) * 1e6).round() as Micros).clamp(0, document.end),
         appended: None,
         count: number(&found["count"]),
@@ -145,35 +185,39 @@ pub(super) fn findings(document: &Document) -> Vec<Finding> {
         explanation: text(&found["explanation"]),
         proof: found["proof"].clone(),
     };
-    let mut findings: Vec<Finding> = document.violations.iter().map(finding).collect();
+    let mut violations: Vec<Violation> = document.violations.iter().map(violation).collect();
     // The fact of a violation has its exact time.
     for fact in &document.facts {
         if let Kind::Violation { violation } = fact.kind
-            && let Some(finding) = findings.get_mut(violation)
+            && let Some(violation) = violations.get_mut(violation)
         {
-            finding.at = fact.at.min(document.end);
+            violation.at = fact.at.min(document.end);
         }
     }
     for (index, at) in &document.appended {
-        if let Some(finding) = findings.get_mut(*index) {
-            finding.appended = Some(finding.at.min(*at));
+        if let Some(violation) = violations.get_mut(*index) {
+            violation.appended = Some(violation.at.min(*at));
         }
     }
-    findings
+    violations
 }
 
 /// Returns the first line of the reason why the run failed, unless it passed.
-pub(super) fn failure(document: &Document, findings: &[Finding]) -> Option<String> {
+pub(super) fn failure(document: &Document, violations: &[Violation]) -> Option<String> {
     if document.verdict == "pass" {
         return None;
     }
     let step = document.steps.iter().find(|step| step["held"] == false);
     let step =
         step.map(|it| format!("step {} ({}): {}", it["index"], text(&it["verb"]), text(&it["detail"])));
-    let violation = findings.iter().find(|found| found.guaranteed);
+    let violation = violations.iter().find(|found| found.guaranteed);
     let violation = violation.map(|found| format!("{} on {}", found.name, found.subject));
     let reason = document.why.clone().or(step).or(violation).unwrap_or_else(|| document.verdict.clone());
     Some(reason.lines().next().unwrap_or_default().to_owned())
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 fn text(value: &Value) -> String {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::film::Fate;
 use history::film::format::{Document, Fact, FilmError, Kind};
 
-use super::{Finding, Partition, Run};
+use super::{Partition, Run, Violation};
 use crate::curve::{Count, Curve, Episodes};
 use crate::spans::{self, Micros, Span};
 
@@ -234,8 +234,8 @@ impl Run {
         })
     }
 
-    pub(crate) fn lost_writes(&self, partition: &Partition) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().filter(|found| found.name == "lost-write" && found.subject == partition.name)
+    pub(crate) fn lost_writes(&self, partition: &Partition) -> impl Iterator<Item = &Violation> {
+        self.violations.iter().filter(|found| found.name == "lost-write" && found.subject == partition.name)
     }
 
     fn count_messages(&mut self, topic: &mut Topic) {
