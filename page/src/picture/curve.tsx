@@ -49,8 +49,11 @@ function Label({ peak, next, describeOutcome, layout, height }: PlotProps & { pe
   const y = height - em * 0.35;
   const size = em * 1.1;
   const count = formatCount(peak.count);
-  const width = textWidth(count, size, true) + size;
-  if (x - layout.x(peak.from) < width - em * 0.5) return null;
+  // A bare number could be taken for the count at the playhead, or for a total.
+  const text = firstFitting([`peak ${count}`, count], x - layout.x(peak.from) - size + em * 0.5, size, true);
+  if (text === null) return null;
+
+  const width = textWidth(text, size, true) + size;
   const outcome = peak.over !== null && layout.x(peak.over) - x < 2 * em ? describeOutcome(peak.top) : null;
   const time = (peak.over ?? 0) - peak.top;
   const labels =
@@ -60,7 +63,7 @@ function Label({ peak, next, describeOutcome, layout, height }: PlotProps & { pe
   const label = firstFitting(labels, (next === undefined ? x1 : layout.x(next.from)) - textX, em * 0.92);
   return (
     <>
-      <Pill text={count} x={x - width / 2 - em * 0.2} y={height - size * 0.72} size={size} />
+      <Pill text={text} x={x - width / 2 - em * 0.2} y={height - size * 0.72} size={size} />
       {label !== null && (
         <text class="halo" x={textX} y={y} font-size={em * 0.92}>
           {label}
