@@ -42,9 +42,10 @@ const HANDFUL = [
   "../scenarios/incidents/poll-too-slow.json",
 ];
 
-/** The benchmarks are only long, and a file alone does not start a program. */
-const shipped = () =>
-  globSync(["../examples/*.json", "../scenarios/*/*.json"], { exclude: ["../scenarios/{bench,programs}/*"] }).sort();
+/** The benchmarks are only long. The others need Apache Kafka or further programs. */
+const LEFT_OUT = ["../scenarios/bench/*", "../scenarios/programs/*", "../examples/upgrade.json"];
+
+const shipped = () => globSync(["../examples/*.json", "../scenarios/*/*.json"], { exclude: LEFT_OUT }).sort();
 
 for (const file of process.env.HIGHWATER_LONG === undefined ? HANDFUL : shipped()) {
   test(`all outputs have the findings of ${file.slice("../".length)}`, { skip }, async () => {
@@ -65,12 +66,12 @@ for (const file of process.env.HIGHWATER_LONG === undefined ? HANDFUL : shipped(
     assertHas("the page", await pane(page), findings);
     assert.deepEqual(problems, []);
 
-    assertHas("JUnit", await textOfXml(page, readFileSync(junit, "utf8")), findings);
-
     // The short report may only count the outages that have broken nothing.
     const weighty = findings.filter(({ severity }) => severity !== "outage");
     if (weighty.length > 0) assertHas("the terminal", await output(...run), weighty);
     if (weighty.length < findings.length) assertHas("the terminal with -v", await output(...run, "-v"), findings);
+
+    assertHas("JUnit", await textOfXml(page, readFileSync(junit, "utf8")), findings);
   });
 }
 

@@ -111,7 +111,7 @@ test("a loss and a failed run show the proved fault, and further causes get no a
     pageOfRun("../scenarios/labs/unclean-election.json", "--seed", "7", "--set", unmet),
   );
   const why = page.getByRole("region", { name: "Why" });
-  const failure = page.getByRole("article").filter({ hasText: "error:" });
+  const failure = page.getByRole("article").filter({ hasText: "error: finally" });
   assert.match(await why.innerText(), /gone\?\n.*proved, /s);
   assert.match(await why.locator(".further").last().innerText(), /unclean.leader.election.enable/);
   assert.match(await failure.innerText(), /^error: .*found lost 613.*cause:\s+step/s);

@@ -18,6 +18,7 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject | nul
   const isEnd = time.value >= run.end;
   const findings = findingsAt(run, time.value);
   const grave = findings.filter(isGrave);
+  const latest = grave.filter(({ at }) => at === grave[0].at);
   const others = findings.filter((finding) => !isGrave(finding));
 
   const lane = subject === null ? undefined : storyOf(run, subject)?.lane;
@@ -29,7 +30,9 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject | nul
   return (
     <div class="explanation">
       <Kept>{isEnd && <VerdictLine run={run} />}</Kept>
-      <Kept>{grave.length > 0 && <Findings run={run} findings={grave} open={isEnd ? grave.length : 1} />}</Kept>
+      <Kept>
+        {grave.length > 0 && <Findings run={run} findings={grave} open={isEnd ? grave.length : latest.length} />}
+      </Kept>
       {lane === undefined && <Note run={run} />}
       <CommandOutput run={run} folded={chain !== null || findings.length > 0} />
       <Kept>
