@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use rayon::prelude::*;
-use search::sweep::invariants::{InvariantSummary, InvariantTotals};
+use search::sweep::invariants::InvariantTotals;
+use search::sweep::summary::RunSummary;
 
 use crate::prepared::Prepared;
 use crate::{Error, ErrorKind, Report};
@@ -48,8 +49,8 @@ impl Sweep {
                 }
             };
 
-            let summaries = Vec::from_iter(report.invariants.iter().map(InvariantSummary::of));
-            invariants.lock().expect("adding a run does not panic").add((seed, 0), &summaries);
+            let summary = RunSummary::from_report(0, &report);
+            invariants.lock().expect("adding a run does not panic").add(&summary);
             for fault in &report.scope.fault_steps {
                 let name = format!("{} in step {}", fault.verb, fault.step);
                 *has_had_effect.lock().expect("adding a run does not panic").entry(name).or_default() |=

@@ -53,7 +53,7 @@ fn the_printed_entries_pass_a_strict_audit_and_accept_nothing_else() {
         ["a.xml", "a.sarif"].map(|name| std::fs::read_to_string(dir.path().join(name)).unwrap());
     assert!(junit.contains("Accepted: A cache.") && !junit.contains("<failure"), "{junit}");
     assert!(junit.contains("Entry 5 of") && junit.contains("presumes a cluster that starts"), "{junit}");
-    assert_eq!(sarif.matches("justification").count(), 3);
+    assert!(!sarif.contains("A cache.") && sarif.contains("unused-entry"), "{sarif}");
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn a_sweep_writes_pages_for_the_first_runs_that_failed() {
     assert_eq!(messages["pages"].as_array().unwrap().len(), 2);
     let junit = std::fs::read_to_string(folder.join("a.xml")).unwrap();
     assert!(
-        junit.contains("Page: pages/of/lab-seed-6.html") && !junit.contains("lab-seed-7.html"),
+        junit.contains("Page: pages/of/lab-seed-5.html") && !junit.contains("lab-seed-7.html"),
         "{junit}"
     );
     let page = std::fs::read_to_string(folder.join("pages/of/lab-seed-6.html")).unwrap();

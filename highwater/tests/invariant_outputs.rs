@@ -109,7 +109,8 @@ fn a_sweep_groups_its_failures_by_invariant() {
     let project = project(&[copies(1), copies(2)]);
     let printed =
         project.highwater("sweep a.json --seeds 1..2 --matrix /invariants/0/always/isr_size/at_least=1,3");
-    printed.assert(3, &["2 runs failed: invariant \"copies-1\"", "2 runs failed: invariant \"copies-2\""]);
+    printed.assert(3, &["error: \"copies-1\"", "error: \"copies-2\""]);
+    assert_eq!(printed.text().matches("runs: 2 ended in this way").count(), 2, "{printed:?}");
 }
 
 #[test]

@@ -76,6 +76,7 @@ mod sheets;
 mod shell;
 mod short_runs;
 mod shrink;
+mod sweep_findings;
 mod sweep_of_plans;
 mod sweep_of_several;
 #[path = "../../sim/tests/sweeps.rs"]

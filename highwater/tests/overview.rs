@@ -51,8 +51,8 @@ fn each_kind_of_failure_gets_a_page_also_from_merged_shards() {
     let page = read(&dir, "index.html");
     for part in [
         "FAIL</span> 12 of 12",
-        "8 runs failed: step 1",
-        "4 runs failed: no duplicate",
+        "<li>8 runs: ",
+        "<li>4 runs: ",
         ">kill</th>",
         #[cfg(unix)]
         "&lt;b&gt;.json",

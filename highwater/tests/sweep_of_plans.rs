@@ -49,9 +49,11 @@ fn of_loss<'a>(document: &'a Value, key: &str) -> &'a str {
 fn a_loss_is_answered_either_way_and_each_report_has_its_command() {
     let project = project();
     let allowed = project.highwater(SWEEP);
-    allowed
-        .assert(0, &["is lost does not survive 1 fault:", "PASS all ", " of up to 1 fault passed, seed 1"]);
-    let command = allowed.stdout.lines().map(str::trim).find(|line| line.starts_with("highwater run "));
+    allowed.assert(
+        0,
+        &["is lost does not survive 1 fault", "allowed: ", "PASS all ", " of up to 1 fault passed, seed 1"],
+    );
+    let command = allowed.stdout.lines().map(str::trim).find(|line| line.ends_with(".json --seed 1"));
     project.highwater(&format!("{} -q", command.unwrap())).assert(3, &["lost"]);
 
     let forbidden = document(&project, "--fail-on-loss --junit j.xml --sarif s.sarif --html out", 3);

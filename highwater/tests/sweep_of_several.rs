@@ -47,14 +47,14 @@ fn there_is_one_verdict_and_each_report_names_the_failed_files() {
     );
     sweep.assert(
         1,
-        &["all/a.json: 12 runs failed", "all/deep/a.json: 12 runs failed", "::error file=all/deep/a.json,"],
+        &["--> all/a.json:", "--> all/deep/a.json:", "12 ended in this way", "::error file=all/deep/a.json,"],
     );
     sweep.assert(1, &["FAIL 24 of 60 runs failed in 2 of 4 scenarios, seeds 1..12, 1 path skipped"]);
     sweep.assert(1, &["::warning file=all/package.json,"]);
 
     let junit = project.read("j.xml");
     assert!(
-        junit.contains("<testsuites name=\"highwater\" tests=\"6\" skipped=\"0\" failures=\"2\""),
+        junit.contains("<testsuites name=\"highwater\" tests=\"10\" skipped=\"0\" failures=\"2\""),
         "{junit}"
     );
     assert_eq!(
@@ -64,11 +64,11 @@ fn there_is_one_verdict_and_each_report_names_the_failed_files() {
     );
     let sarif = project.read_json("s");
     for file in ["all/a.json", "all/deep/a.json"] {
-        assert!(junit.contains(&format!("highwater run {file} --seed 10")), "{junit}");
+        assert!(junit.contains(&format!("highwater run {file} --seed 1")), "{junit}");
         let results = sarif["runs"][0]["results"].as_array().unwrap().iter();
         let of_file =
             results.filter(|it| it["locations"][0]["physicalLocation"]["artifactLocation"]["uri"] == file);
-        assert_eq!(of_file.count(), 10);
+        assert_eq!(of_file.count(), 1);
     }
     assert_eq!(project.read("out/index.html").matches("\">Open seed 1").count(), 2);
     assert_eq!(

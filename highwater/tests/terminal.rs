@@ -153,8 +153,8 @@ fn a_shard_of_an_exploration_runs_only_its_seeds() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_sweep_reports_equal_failures_once() {
     let page = printed("sweep acks-1-loses --seeds 1..3 --set /finally/violations=[]");
-    assert!(page.contains("\n3 runs failed: lost-write (acks=1)\n  (no variant): seeds 1..3\n"), "{page}");
-    assert_eq!(page.matches("highwater run").count(), 1, "{page}");
+    assert!(page.contains("\n  runs:  3 ended in this way: (no variant): seeds 1..3\n"), "{page}");
+    assert_eq!(page.matches("\nerror: ").count(), 1, "{page}");
     assert!(page.ends_with("\nFAIL  3 of 6 runs failed, seeds 1..3\n"), "{page}");
 }
 
@@ -165,7 +165,6 @@ fn a_group_and_its_reason_name_the_finding_that_fails_the_run() {
         let page = printed(&format!(
             "sweep acks-1-loses --variant none --seeds 1..1 --set /finally/violations={allowed}"
         ));
-        let group = format!("\n1 run failed: {checker} (acks=1)\n  With seed 1: {checker} on purchases-0 ");
-        assert!(page.contains(&group), "{page}");
+        assert!(page.contains(&format!("{checker} is not listed")), "{page}");
     }
 }

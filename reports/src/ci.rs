@@ -63,17 +63,26 @@ impl Level {
     }
 }
 
-/// Returns the remarks that SARIF and GitHub show at their lines, each with its check and SARIF's word for its level.
-pub(crate) fn annotated(suite: &Suite, whole: Verdict) -> Vec<(&Check, &'static str, &Remark)> {
+/// How SARIF and GitHub show a remark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RemarkLevel {
+    Error,
+    Warning,
+    /// A finding that the user has accepted.
+    Accepted,
+}
+
+/// Returns the remarks that SARIF and GitHub show at their lines, each with its check.
+pub(crate) fn annotated(suite: &Suite, whole: Verdict) -> Vec<(&Check, RemarkLevel, &Remark)> {
     let mut all = Vec::new();
     for check in &suite.checks {
         for remark in &check.remarks {
             let level = match Level::of(check, whole) {
-                Level::Failed => "error",
-                Level::Passed if check.excuse.is_some() => "note",
+                Level::Failed => RemarkLevel::Error,
+                Level::Passed if check.excuse.is_some() => RemarkLevel::Accepted,
                 // These follow from the failure. Other gaps, such as an unread file, are news beside it.
                 Level::Skipped if remark.rule == UNFINISHED => continue,
-                Level::Passed | Level::Skipped => "warning",
+                Level::Passed | Level::Skipped => RemarkLevel::Warning,
             };
             all.push((check, level, remark));
         }
@@ -162,7 +171,17 @@ mod tests {
             crate::junit::document(&beside_failure)
                 .contains(r#"<skipped message="it took effect in no run""#)
         );
-        assert!(crate::github::annotations(&beside_failure).starts_with("::warning "));
+        assert!(crate::github::annotations(&beside_failure).contains("\n::warning "));
+    }
+
+    #[test]
+    fn an_accepted_finding_is_a_notice_and_opens_no_alert() {
+        let remark = Remark::new(AUDIT_FINDING, "clicks has one replica");
+        let accepted = Check { remarks: vec![remark], ..Check::excused("one-replica", "a cache") };
+        let suites = [Suite { checks: vec![accepted], ..example() }];
+
+        assert!(crate::github::annotations(&suites).starts_with("::notice file=scenarios/a.json,"));
+        assert_eq!(crate::sarif::document(&suites, "0.1.0")["runs"][0]["results"], serde_json::json!([]));
     }
 
     #[test]

@@ -9,8 +9,8 @@ use account::{Check, Remark, Verdict};
 use serde_json::{Value, json};
 
 use crate::ci::{
-    self, AUDIT_FINDING, CRASH_WARNING, DIFFERENCE, RETRIABLE_CRASH_WARNING, SCENARIO_WARNING, SKIPPED,
-    Suite, UNREACHED_INVARIANT, UNREAD, UNUSED_ENTRY_WARNING,
+    self, AUDIT_FINDING, CRASH_WARNING, DIFFERENCE, RETRIABLE_CRASH_WARNING, RemarkLevel, SCENARIO_WARNING,
+    SKIPPED, Suite, UNREACHED_INVARIANT, UNREAD, UNUSED_ENTRY_WARNING,
 };
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
@@ -20,13 +20,14 @@ pub fn document(suites: &[Suite], version: &str) -> Value {
     let whole = ci::verdict(suites);
     for suite in suites {
         for (check, level, remark) in ci::annotated(suite, whole) {
+            let level = match level {
+                RemarkLevel::Error => "error",
+                RemarkLevel::Warning => "warning",
+                // GitHub ignores SARIF's `suppressions`, and would open an alert (github/codeql-action#1230).
+                RemarkLevel::Accepted => continue,
+            };
             rules.insert(remark.rule.as_str(), rule(&remark.rule, check));
-            let mut result = result(suite, level, remark);
-            if let Some(reason) = &check.excuse {
-                result["suppressions"] =
-                    json!([{ "kind": "external", "status": "accepted", "justification": sanitize(reason) }]);
-            }
-            results.push(result);
+            results.push(result(suite, level, remark));
         }
     }
     let rules: Vec<Value> = rules.into_values().collect();
@@ -51,7 +52,7 @@ const REPRODUCE: &str = "Run the command after \"Reproduce with\" to see the tim
 
 /// Builds a rule. GitHub shows its description as the title of an alert, and its help below the message.
 fn rule(id: &str, check: &Check) -> Value {
-    let is_warning = check.verdict == Verdict::Pass && check.excuse.is_none();
+    let is_warning = check.verdict == Verdict::Pass;
     let (title, help) = match describe(id) {
         _ if [CRASH_WARNING, RETRIABLE_CRASH_WARNING].contains(&id) => (
             "A program has crashed, and recovered".to_owned(),

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use account::Remark;
 use clap::Args;
 use reports::ci::Suite;
+use reports::github;
 
 use super::files::{self, OutputOption};
-use crate::write::{Kind, Output};
+use crate::write::{self, Kind, Output};
 use crate::{Error, ErrorKind};
 
 /// Options for CI systems.
@@ -21,7 +22,7 @@ pub struct CiArgs {
     /// Write a SARIF 2.1.0 report to this file
     #[arg(long, value_name = "FILE")]
     pub sarif: Option<PathBuf>,
-    /// Print GitHub Actions annotations (to standard error if JSON goes to standard output)
+    /// Print GitHub Actions annotations (to standard error if JSON goes to standard output), and write the job's summary
     #[arg(long)]
     pub github: bool,
 }
@@ -42,6 +43,23 @@ pub fn invalid_suite(scenario: &Path, error: &Error) -> Suite {
         ..first.clone()
     }));
     suite
+}
+
+/// Adds to the summary of the current step, if GitHub has named a file for it.
+fn append_job_summary(suites: &[Suite]) {
+    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()) else { return };
+
+    // All commands of a step share the file, and its limit.
+    let used = std::fs::metadata(&path).map_or(0, |file| file.len() as usize);
+    let summary = github::job_summary(suites, github::MAX_SUMMARY_BYTES.saturating_sub(used));
+
+    // A container may have the variable without the file, which is no reason to fail the job.
+    if let Err(error) = write::append(path.as_ref(), summary.as_bytes()) {
+        super::out::eprintln(&format!(
+            "warning: the job's summary, {}, cannot be written: {error}",
+            path.display()
+        ));
+    }
 }
 
 impl CiArgs {
@@ -111,13 +129,14 @@ impl CiArgs {
             output.write(text)?;
         }
         if self.github {
-            let lines = reports::github::annotations(suites);
+            let lines = github::annotations(suites);
             if json_on_stdout {
                 // Bypass `out`, which would escape these workflow commands.
                 let _ = std::io::stderr().write_all(lines.as_bytes());
             } else {
                 super::out::print(&lines);
             }
+            append_job_summary(suites);
         }
         Ok(reports::ci::verdict(suites).exit_code())
     }

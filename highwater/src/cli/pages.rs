@@ -1,14 +1,17 @@
-//! `highwater sweep --html`: repeats some of the failed runs and writes an HTML page for each.
+//! Repeats some of the failed runs of a sweep, to explain them and to write the HTML pages of `--html`.
 
 use std::path::{Path, PathBuf};
 
-use account::{Proof, RunReport, outage};
+use account::RunReport;
 use reports::ci::Suite;
 use scenario::Scenario;
+use search::sweep::explanation::Reruns;
 use search::sweep::plan::Plan;
+use search::sweep::pool;
+use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
-use sim::runner::{self, Mismatch, RunError, RunOptions};
+use sim::runner::{self, Outcome, RunError, RunOptions};
 use wire::sorted::SortedSet;
 
 use super::groups::changes::Changes;
@@ -24,8 +27,8 @@ pub struct Page {
     pub reproduce: String,
     /// The path of the page, or the reason why there is none.
     pub file: Result<PathBuf, String>,
-    /// Paragraphs on why the run failed.
-    pub cause: Vec<String>,
+    /// `None` if the run stops on an assertion.
+    pub report: Option<RunReport>,
 }
 
 /// Creates the directory for the pages before the first run.
@@ -73,39 +76,56 @@ pub struct PageRun<'a> {
 }
 
 impl PageRun<'_> {
-    /// Repeats the run with a film, finds its causes, and writes the page.
+    /// Repeats the run with a film, and writes the page.
     pub fn write(self, path: PathBuf) -> Result<Page, String> {
         let PageRun { scenario, text, set, seed, case, reproduce } = self;
         let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
-        let run_error = |error: RunError| format!("error: seed {seed}: {error}");
-        let mut cause = Vec::new();
-        let file = match runner::run(scenario, &options) {
-            Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
-            Err(error) => return Err(run_error(error)),
+        let (file, report) = match investigated(scenario, &options) {
+            Err(RunError::Crash(_)) => (Err("a run that stops on an assertion has no film".to_owned()), None),
+            Err(error) => return Err(format!("error: seed {seed}: {error}")),
             Ok(mut outcome) => {
-                search::investigate(scenario, &options, &mut outcome, search::Effort::Budgeted)
-                    .map_err(run_error)?;
-                cause = describe_cause(&outcome.report, outcome.mismatch.as_ref());
                 let page = render_page(scenario, text, set, &mut outcome)?;
-                Ok(Output::new(path, Kind::Page).write_numbered(page)?)
+                (Ok(Output::new(path, Kind::Page).write_numbered(page)?), Some(outcome.report))
             }
         };
-        Ok(Page { seed, case, reproduce, file, cause })
+        Ok(Page { seed, case, reproduce, file, report })
     }
 }
 
-/// Explains the finding that is not allowed, or else the outage during which the run failed.
-fn describe_cause(report: &RunReport, mismatch: Option<&Mismatch>) -> Vec<String> {
-    if let Some(Mismatch::Unexpected(index)) = mismatch {
-        let finding = &report.violations[*index];
-        return [finding.explanation.clone()]
-            .into_iter()
-            .chain(finding.proof.as_ref().map(Proof::sentence))
-            .collect();
+/// Makes a run, and the reruns that show the causes and fixes of its findings.
+fn investigated(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
+    let mut outcome = runner::run(scenario, options)?;
+    search::investigate(scenario, options, &mut outcome, search::Effort::Budgeted)?;
+    Ok(outcome)
+}
+
+/// Repeats a run that gets no page, only to explain it. Returns `None` if that takes too long, as with programs or on
+/// Apache Kafka, and after ^C. An error is no news either: the sweep has already made this run.
+pub fn explain(scenario: &Scenario, seed: u64, reproduce: String) -> Option<RunReport> {
+    let is_expensive = scenario.programs().next().is_some() || scenario.distribution().is_some();
+    if is_expensive || pool::interrupted() {
+        return None;
     }
-    let open = report.outages.iter().find(|it| !it.ended && !it.causes().is_empty());
-    let open = open.map(|it| format!("{}. Why: {}.", outage::summary(it), outage::because(it.causes())));
-    open.into_iter().chain(report.proof.as_ref().map(Proof::sentence)).collect()
+
+    let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+    Some(investigated(scenario, &options).ok()?.report)
+}
+
+/// Returns the reports of the pages, and of the first run of each of the first `limit` kinds of failure.
+pub fn reruns(plan: &Plan, totals: &SweepTotals, pages: &[Page], limit: usize) -> Reruns {
+    let mut reruns: Reruns =
+        pages.iter().filter_map(|page| Some(((page.seed, page.case), page.report.clone()?))).collect();
+
+    for group in totals.failure_groups(plan).into_iter().take(limit) {
+        let RunSummary { seed, case, verdict, .. } = group.first;
+        if verdict.is_failure()
+            && !reruns.contains_key(&(seed, case))
+            && let Some(report) = explain(&plan.cases[case].scenario, seed, plan.reproduce(seed, case))
+        {
+            reruns.insert((seed, case), report);
+        }
+    }
+    reruns
 }
 
 /// Returns a file name such as `orders-seed-17.html`, with the name of the case if its scenario has several.

@@ -66,6 +66,12 @@ impl Destination {
     }
 }
 
+/// Adds to the end of a file that other programs write too, and creates it if needed.
+#[cfg(feature = "cli")]
+pub fn append(path: &Path, content: &[u8]) -> io::Result<()> {
+    File::options().append(true).create(true).open(path)?.write_all(content)
+}
+
 /// The content of an output while it is written. Dropping it leaves the earlier file.
 pub struct Draft {
     file: File,

@@ -15,6 +15,8 @@ use account::plain::escape_workflow_commands;
 #[cfg(feature = "cli")]
 pub use world::program::saved_files::RESULTS_FOLDER;
 
+#[cfg(feature = "cli")]
+pub use self::draft::append;
 use self::draft::{Destination, Draft};
 pub use self::kind::Kind;
 pub use self::readers::Readers;

@@ -7,7 +7,7 @@ use account::plain::counted;
 use search::audit::show::Summary;
 use search::audit::{Effect, Finding, Subject};
 
-use super::{Cell, Column, Grid, Group, Overview, Run};
+use super::{Cell, Grid, Group, Overview, Run};
 
 /// The pages of findings, by the index of the finding.
 pub type Pages = BTreeMap<usize, PathBuf>;
@@ -71,10 +71,8 @@ fn grid(summary: &Summary<'_>) -> Grid {
                     && counted().any(|(subject, _)| harmed.contains(subject))
             };
             let finding = diagnosis.findings.iter().zip(&harmed).position(explains);
-            Cell {
-                count: counted().count() as u64,
-                group: finding.map(|index| diagnosis.defects.len() + index),
-            }
+            let group = finding.map(|index| diagnosis.defects.len() + index);
+            Cell::count(counted().count() as u64, *effect != Effect::Unharmed, group)
         };
         (summary.audit.faults[*fault].description(), effects.iter().map(cell).collect())
     });
@@ -87,7 +85,7 @@ fn grid(summary: &Summary<'_>) -> Grid {
     }
 }
 
-fn column(effect: Effect) -> Column {
+fn column(effect: Effect) -> String {
     let heading = match effect {
         Effect::Unharmed => "pass",
         Effect::LongOutage => "down too long",
@@ -95,5 +93,5 @@ fn column(effect: Effect) -> Column {
         Effect::NoRecovery => "no recovery",
         Effect::Loss => "data lost",
     };
-    Column { heading: heading.to_owned(), is_failure: effect != Effect::Unharmed }
+    heading.to_owned()
 }

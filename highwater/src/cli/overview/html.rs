@@ -6,7 +6,7 @@ use std::path::Path;
 use account::Verdict;
 use reports::junit::escape;
 
-use super::{Cell, Column, Grid, Group, Overview};
+use super::{Cell, Grid, Group, Overview, Tone};
 use crate::write::Kind;
 
 const SIGNATURE: &str = Kind::OVERVIEW_SIGNATURE;
@@ -15,11 +15,17 @@ const STYLE: &str = include_str!("overview.css");
 pub(super) fn render(overview: &Overview) -> String {
     let (title, word, result) = (escape(&overview.title), overview.verdict.word(), escape(&overview.result));
     let class = if overview.verdict == Verdict::Pass { "edge" } else { "bad" };
-    let (common_style, scope) = (::page::STYLE, list(&overview.scope));
+    let common_style = ::page::STYLE;
+    let version = env!("CARGO_PKG_VERSION");
+
+    let mut grids = overview.grids.iter().filter(|grid| !grid.rows.is_empty()).map(grid);
+    let answers = grids.next().unwrap_or_default();
+    let grids: String = grids.collect();
     let findings = if overview.groups.is_empty() { "" } else { "<h2>Failures by cause</h2>" };
     let groups: String = overview.groups.iter().enumerate().map(group).collect();
-    let grids: String = overview.grids.iter().filter(|grid| !grid.rows.is_empty()).map(grid).collect();
-    let version = env!("CARGO_PKG_VERSION");
+    let scope_heading = if overview.scope.is_empty() { "" } else { "<h2>What the verdict covers</h2>\n" };
+    let scope = list(&overview.scope);
+
     format!(
         r#"{SIGNATURE}<html lang="en">
 <head>
@@ -33,8 +39,8 @@ pub(super) fn render(overview: &Overview) -> String {
 <main>
 <p class="soft">{title}</p>
 <h1><span class="{class}">{word}</span> {result}</h1>
-{scope}{findings}
-{groups}{grids}</main>
+{answers}{findings}
+{groups}{grids}{scope_heading}{scope}</main>
 <footer class="soft">Highwater {version}</footer>
 </body>
 </html>
@@ -80,25 +86,28 @@ fn grid(Grid { title, caption, row_heading, columns, rows }: &Grid) -> String {
          <caption>{caption}</caption>\n<thead><tr><th scope=\"col\">{row_heading}</th>"
     );
     for column in columns {
-        let _ = write!(html, "<th scope=\"col\">{}</th>", escape(&column.heading));
+        let _ = write!(html, "<th scope=\"col\">{}</th>", escape(column));
     }
     html += "</tr></thead>\n<tbody>\n";
     for (name, cells) in rows {
         assert_eq!(cells.len(), columns.len(), "a row has a cell for each column");
-        let cells: String = cells.iter().zip(columns).map(cell).collect();
+        let cells: String = cells.iter().map(cell).collect();
         let _ = writeln!(html, "<tr><th scope=\"row\">{}</th>{cells}</tr>", escape(name));
     }
     html + "</tbody></table></section>\n"
 }
 
-fn cell((cell, column): (&Cell, &Column)) -> String {
-    let count = account::plain::thousands(cell.count);
-    let class = if column.is_failure { "failed" } else { "passed" };
+fn cell(cell: &Cell) -> String {
+    let text = escape(&cell.text);
+    let class = match cell.tone {
+        Tone::Passed => "passed",
+        Tone::Failed => "failed",
+        Tone::Neutral => "soft",
+    };
     match cell.group.map(|index| index + 1) {
-        _ if cell.count == 0 => "<td class=\"soft\">0</td>".to_owned(),
         Some(number) => format!(
-            "<td class=\"{class}\"><a href=\"#finding-{number}\" aria-label=\"{count}, see failure {number}\">{count}</a></td>"
+            "<td class=\"{class}\"><a href=\"#finding-{number}\" aria-label=\"{text}, see failure {number}\">{text}</a></td>"
         ),
-        None => format!("<td class=\"{class}\">{count}</td>"),
+        None => format!("<td class=\"{class}\">{text}</td>"),
     }
 }

@@ -9,7 +9,8 @@ pub mod sweep;
 
 use std::path::{Path, PathBuf};
 
-use account::Verdict;
+use account::plain::thousands;
+use account::{Finding, Verdict};
 
 use crate::write::{Kind, Output};
 
@@ -23,6 +24,7 @@ pub struct Overview {
     /// The scope of the verdict, including anything left unchecked.
     pub scope: Vec<String>,
     pub groups: Vec<Group>,
+    /// The first has the answers, and begins the page.
     pub grids: Vec<Grid>,
 }
 
@@ -44,26 +46,47 @@ pub struct Run {
     pub command: String,
 }
 
-/// A count for each fault or variant and each outcome.
+/// A table, such as a count for each fault and each outcome.
 pub struct Grid {
     pub title: &'static str,
-    /// Says what is counted.
+    /// Says what the cells are.
     pub caption: &'static str,
     pub row_heading: &'static str,
-    pub columns: Vec<Column>,
+    /// The headings of the other columns.
+    pub columns: Vec<String>,
     /// The name of each row, and a cell for each column.
     pub rows: Vec<(String, Vec<Cell>)>,
 }
 
-pub struct Column {
-    pub heading: String,
-    pub is_failure: bool,
+pub struct Cell {
+    pub text: String,
+    pub tone: Tone,
+    /// The index of the group to which it links.
+    pub group: Option<usize>,
 }
 
-pub struct Cell {
-    pub count: u64,
-    /// The index of the first group that is counted here.
-    pub group: Option<usize>,
+#[derive(Clone, Copy)]
+pub enum Tone {
+    Passed,
+    Failed,
+    Neutral,
+}
+
+impl Cell {
+    fn count(count: u64, is_failure: bool, group: Option<usize>) -> Cell {
+        let tone = match count {
+            0 => Tone::Neutral,
+            _ if is_failure => Tone::Failed,
+            _ => Tone::Passed,
+        };
+        Cell { text: thousands(count), tone, group: group.filter(|_| count > 0) }
+    }
+}
+
+/// Returns the paragraphs below the claim of a finding.
+fn paragraphs(finding: &Finding) -> Vec<String> {
+    let line = finding.line.map(|line| format!("line {line}"));
+    line.into_iter().chain(Some(finding.details()).filter(|details| !details.is_empty())).collect()
 }
 
 impl Overview {

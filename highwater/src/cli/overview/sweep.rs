@@ -3,12 +3,13 @@
 use account::Verdict;
 use account::plain::counted;
 use reports::ci::{self, Suite};
+use search::sweep::explanation::{self, Reruns};
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
 use search::sweep::show::{self, SweepInfo};
 use search::sweep::totals::SweepTotals;
 
-use super::{Cell, Column, Grid, Group, Overview, Run};
+use super::{Cell, Grid, Group, Overview, Run};
 use crate::cli::pages::Page;
 
 const MAX_SEED_RANGES: usize = 40;
@@ -18,6 +19,7 @@ pub fn overview(
     totals: &SweepTotals,
     info: &SweepInfo,
     pages: &[Page],
+    reruns: &Reruns,
     suites: &[Suite],
 ) -> Overview {
     let groups = totals.failure_groups(plan);
@@ -34,12 +36,12 @@ pub fn overview(
         verdict: ci::verdict(suites),
         result: show::result(plan, totals, info),
         scope,
-        groups: groups.iter().map(|failures| group(plan, failures, pages)).collect(),
+        groups: groups.iter().map(|failures| group(plan, failures, pages, reruns)).collect(),
         grids: grids(plan, totals, &groups),
     }
 }
 
-fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
+fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page], reruns: &Reruns) -> Group {
     let run = |seed: u64, case: usize, page| {
         let name = match plan.cases.len() {
             1 => format!("seed {seed}"),
@@ -54,22 +56,20 @@ fn group(plan: &Plan, failures: &FailureGroup, pages: &[Page]) -> Group {
     if runs.is_empty() {
         runs.push(run(first.seed, first.case, None));
     }
-    let mut paragraphs = pages.first().map_or(Vec::new(), |page| page.cause.clone());
-    // The explanation of a program's mistake repeats the reason, and adds advice.
-    if !paragraphs.first().is_some_and(|cause| cause.starts_with(&first.reason)) {
-        paragraphs.insert(0, first.reason.clone());
-    }
-    paragraphs[0].insert_str(0, &format!("Seed {}: ", first.seed));
-    let affected = if failures.runs() > 1 { failures.seed_lines(plan, MAX_SEED_RANGES) } else { Vec::new() };
-    Group { title: plan.cases[first.case].label(&failures.title()), affected, paragraphs, runs }
+
+    let finding = explanation::of_failure(first, reruns.get(&(first.seed, first.case)));
+    let mut affected = failures.seed_lines(plan, MAX_SEED_RANGES);
+    affected[0].insert_str(0, &format!("{}: ", counted(failures.runs(), "run")));
+    let title = plan.cases[first.case].label(&finding.claim);
+    Group { title, affected, paragraphs: super::paragraphs(&finding), runs }
 }
 
 pub(super) fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup]) -> Vec<Grid> {
     let verdicts = Verdict::ALL.into_iter().filter(|it| *it == Verdict::Pass || totals.count(*it) > 0);
-    let column = |it: Verdict| Column { heading: it.label().to_lowercase(), is_failure: it != Verdict::Pass };
-    let cell = |verdict: Verdict, count: Option<&u64>, is_in_row: &dyn Fn(&FailureGroup) -> bool| Cell {
-        count: count.copied().unwrap_or(0),
-        group: groups.iter().position(|group| group.first.verdict == verdict && is_in_row(group)),
+    let column = |verdict: Verdict| verdict.label().to_lowercase();
+    let cell = |verdict: Verdict, count: Option<&u64>, is_in_row: &dyn Fn(&FailureGroup) -> bool| {
+        let group = groups.iter().position(|group| group.first.verdict == verdict && is_in_row(group));
+        Cell::count(count.copied().unwrap_or(0), verdict != Verdict::Pass, group)
     };
     let faults = totals.faults.iter().map(|(fault, counts)| {
         let cell = |verdict| cell(verdict, counts.get(&verdict), &|group| group.faults.contains(fault));
@@ -92,13 +92,16 @@ pub(super) fn grids(plan: &Plan, totals: &SweepTotals, groups: &[&FailureGroup])
             0 => ("Variants and outcomes", "variant"),
             _ => ("Scenarios and outcomes", "scenario"),
         };
-        grids.push(Grid {
-            title,
-            caption: "Number of runs.",
-            row_heading,
-            columns: verdicts.clone().map(column).collect(),
-            rows: cases.collect(),
-        });
+        grids.insert(
+            0,
+            Grid {
+                title,
+                caption: "Number of runs.",
+                row_heading,
+                columns: verdicts.clone().map(column).collect(),
+                rows: cases.collect(),
+            },
+        );
     }
     grids
 }

@@ -1,4 +1,4 @@
-//! Writes the scenario and the HTML page of each counter-example.
+//! Writes the scenario and the HTML page of each counter-example, and runs it for its explanation.
 
 use std::path::{Path, PathBuf};
 
@@ -30,7 +30,7 @@ pub fn are_wanted(args: &SweepArgs, sweep: &Plan) -> bool {
     !will_be_merged || args.html.is_some() || args.plans.plans_dir.is_some()
 }
 
-/// Writes the files of a counter-example, and notes their paths in it. After ^C it gets no page.
+/// Writes the files of a counter-example, and notes their paths and its report in it. After ^C it gets no page.
 pub fn save(
     args: &SweepArgs,
     files: &[Input],
@@ -52,14 +52,25 @@ pub fn save(
     example.file = Some(path.display().to_string());
     example.reproduce = Some(reproduce.clone());
 
-    let Some(dir) = args.html.as_ref().filter(|_| !pool::interrupted()) else { return Ok(None) };
+    if args.failures_explained() == 0 || pool::interrupted() {
+        return Ok(None);
+    }
     let mut file = input.file.with_text(text).map_err(|error| error.to_string())?;
     file.name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     file.path = path;
-    let scenario = file.variant(None).map_err(|error| error.to_string())?;
+    let mut scenario = file.variant(None).map_err(|error| error.to_string())?;
+    // The findings go to CI reports, which must hide all that the sweep's own runs hide.
+    scenario.secrets = case.scenario.secrets.clone();
+
+    let Some(dir) = &args.html else {
+        example.report = pages::explain(&scenario, seed, reproduce);
+        return Ok(None);
+    };
+
     let run = PageRun { scenario: &scenario, text: &file.text, set: &[], seed, case: index, reproduce };
     let page = run.write(dir.join(format!("{}.html", file.name)))?;
     example.page = page.file.as_ref().ok().map(|path| path.display().to_string());
+    example.report.clone_from(&page.report);
     Ok(Some(page))
 }
 

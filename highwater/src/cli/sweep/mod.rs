@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use account::Verdict;
-use account::plain::escape_workflow_commands_in_json;
+use account::plain::{escape_workflow_commands_in_json, sanitize};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use reports::ci::Suite;
@@ -33,6 +33,7 @@ use super::{files, out, overview};
 use crate::write::{Kind, Lines, Output, Readers};
 use crate::{Error, ErrorKind};
 use search::sweep::checks;
+use search::sweep::explanation::Reruns;
 use search::sweep::merge::{self, MergeError, Merged};
 use search::sweep::plan::{self, Case, Plan};
 use search::sweep::pool::{self, StopReason};
@@ -82,9 +83,22 @@ pub struct SweepArgs {
     /// Maximum number of pages of runs for --html, from 1 to 10 for each scenario; each kind of failure gets one first
     #[arg(long, value_name = "N", requires = "html", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=10))]
     pub html_runs: u8,
-    /// Run nothing; merge the --jsonl files of all shards of this sweep
+    /// Merge the --jsonl files of all shards of this sweep, in place of making its runs
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl", "until_violation", "fail_fast", "budget"])]
     pub merge: Vec<PathBuf>,
+}
+
+impl SweepArgs {
+    /// Returns the most kinds of failure whose explanation any output shows. Each costs a few runs.
+    fn failures_explained(&self) -> usize {
+        if self.reports.ci.any() || self.html.is_some() {
+            usize::MAX
+        } else if self.reports.json {
+            0
+        } else {
+            show::failures_shown(self.reports.verbosity.level())
+        }
+    }
 }
 
 /// Runs all seeds of all cases, or merges the results of shards. On ^C, reports the results so far.
@@ -173,9 +187,11 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
         SweepInfo { planned: plan.len(), ended, search: args.until_violation, wall_seconds: elapsed() };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     failed = failed.or(page_error).or(lines.finish().err());
-    let suites = Vec::from_iter(suites(files, plan, &totals, &info).into_iter().chain(unmade));
+    let reruns = pages::reruns(plan, &totals, &pages, args.failures_explained());
+    let mut suites = checks::suites(plan, &totals, &info, &reruns, &first_path(files));
+    suites.extend(unmade);
     lines.end(tail(args, plan, &totals, &info, &pages, &suites));
-    let code = report(args, plan, &totals, &info, &pages, suites)?;
+    let code = report(args, plan, &totals, &info, &pages, &reruns, suites)?;
     failed.map_or(Ok(code), Err)
 }
 
@@ -196,13 +212,14 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
         wall_seconds: elapsed(),
     };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
-    let suites = suites(files, plan, &totals, &info);
+    let reruns = pages::reruns(plan, &totals, &pages, args.failures_explained());
+    let suites = checks::suites(plan, &totals, &info, &reruns, &first_path(files));
     if args.reports.json {
         let mut document = head(plan, &info);
         document.extend(tail(args, plan, &totals, &info, &pages, &suites));
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
-    let code = report(args, plan, &totals, &info, &pages, suites)?;
+    let code = report(args, plan, &totals, &info, &pages, &reruns, suites)?;
     page_error.map_or(Ok(()), Err)?;
     note_repeated(repeated);
     match missing {
@@ -281,8 +298,9 @@ fn json_on_stdout(args: &SweepArgs) -> bool {
     args.reports.json || args.jsonl.as_deref() == Some(Path::new("-"))
 }
 
-fn suites(files: &[Input], plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<Suite> {
-    checks::suites(plan, totals, info, &files[0].file.path.display().to_string())
+/// Returns the path of the only scenario. Of several, each has its own in the plan.
+fn first_path(files: &[Input]) -> String {
+    files[0].file.path.display().to_string()
 }
 
 /// Prints the summary, and writes the overview and the CI output. Returns the exit code.
@@ -292,26 +310,28 @@ fn report(
     totals: &SweepTotals,
     info: &SweepInfo,
     pages: &[Page],
+    reruns: &Reruns,
     suites: Vec<Suite>,
 ) -> Result<u8, String> {
-    let save = |dir| overview::sweep::overview(plan, totals, info, pages, &suites).save(dir);
+    let save = |dir| overview::sweep::overview(plan, totals, info, pages, reruns, &suites).save(dir);
     let index = args.html.as_deref().map(save).transpose();
+
     let verbosity = args.reports.verbosity.level();
-    let mut page = show::page(verbosity, plan, totals, info);
+    let mut page = show::page(verbosity, plan, totals, info, reruns, &suites[0].file);
     if !args.reports.verbosity.quiet {
-        page += &pages::list(pages, index.as_ref().ok().and_then(Option::as_deref));
+        page += &sanitize(&pages::list(pages, index.as_ref().ok().and_then(Option::as_deref)));
     }
-    page += &show::footer(verbosity, plan, totals, info, &suites);
+    page += &sanitize(&show::footer(verbosity, plan, totals, info, &suites));
     let code = publish(args, &page, pages, suites)?;
     index.and(Ok(code))
 }
 
-/// Prints a summary where it does not disturb JSON, and writes the CI output. Returns the exit code.
+/// Prints a sanitized summary where it does not disturb JSON, and writes the CI output. Returns the exit code.
 fn publish(args: &SweepArgs, summary: &str, pages: &[Page], mut suites: Vec<Suite>) -> Result<u8, String> {
     if args.jsonl.as_deref() == Some(Path::new("-")) {
-        out::eprintln(&account::plain::sanitize(summary));
+        out::eprintln(summary);
     } else if !args.reports.json {
-        out::plain(summary);
+        out::styled(summary);
     }
 
     suites.iter_mut().for_each(|suite| pages::link_from_failures(pages, suite));

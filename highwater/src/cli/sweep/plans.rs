@@ -154,7 +154,8 @@ fn write_outputs(
         }
     }
 
-    let mut suites = checks::suites(report, &files[0].file.path.display().to_string());
+    let file = super::first_path(files);
+    let mut suites = checks::suites(report, &file);
     suites.extend(unmade);
     let verdict = ci::verdict(&suites);
 
@@ -172,7 +173,7 @@ fn write_outputs(
     let save = |dir| overview::plans::overview(report, &pages, verdict).save(dir);
     let index = args.html.as_deref().map(save).transpose();
     let list = pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
-    let summary = report.page(args.reports.verbosity.level(), &list, verdict);
+    let summary = report.page(args.reports.verbosity.level(), &list, &file, verdict);
     let code = super::publish(args, &summary, &pages, suites)?;
     saved.and(index).and(Ok(code))
 }

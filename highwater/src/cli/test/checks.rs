@@ -3,6 +3,7 @@
 use account::{Check, Remark, Verdict};
 use reports::ci::{CRASH_WARNING, RETRIABLE_CRASH_WARNING, Suite};
 use search::sweep::checks;
+use search::sweep::explanation::Reruns;
 
 use super::report::{failed_seeds, first_file};
 use super::summary::{Summary, UNTESTED};
@@ -26,7 +27,8 @@ impl Summary<'_> {
         let results = self.results;
         let name = &self.setup.options.name;
         let file = first_file(self).unwrap_or_else(|| name.clone());
-        let mut suite = checks::suites(self.plan, &results.totals, &self.info, &file).remove(0);
+        let mut suite =
+            checks::suites(self.plan, &results.totals, &self.info, &Reruns::new(), &file).remove(0);
         suite.name.clone_from(name);
         // The totals leave out the runs whose findings are accepted, which may be all.
         if results.accepted_runs > 0 && results.totals.runs == 0 && self.info.planned == 0 {
@@ -64,7 +66,7 @@ impl Summary<'_> {
         let first_seed = failed_seeds(self).first().copied();
         let mut remarks = Vec::new();
         for (group, saved) in self.failures() {
-            let of_group = checks::remark(self.plan, &group.first);
+            let of_group = checks::remark(&group.first);
             remarks.extend(saved.iter().map(|saved| {
                 let detail = if saved.seed == group.first.seed { &group.first.reason } else { &saved.reason };
                 // The suite has one file, which is that of the first failure.
@@ -83,15 +85,18 @@ impl Summary<'_> {
                 if group.first.is_under_retriable_faults() { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
             self.remark(rule, group.seed, results.text_of(group))
         });
-        let accepted =
-            self.accepted_findings().into_iter().map(|(seed, text)| self.remark("accepted", seed, &text));
         let advisories = self.advisories().map(|(seed, fault, text)| self.remark(fault, seed, &text));
 
         let name = &self.setup.options.name;
         let check = |(warning, number): (Remark, u64)| {
             Check::warned(format!("warning {number} about {name}: {}", warning.rule), warning)
         };
-        warnings.chain(crashes).chain(accepted).chain(advisories).zip(1..).map(check).collect()
+        let accepted = |((seed, text), number): ((u64, String), u64)| Check {
+            remarks: vec![self.remark("accepted", seed, &text)],
+            ..Check::excused(format!("accepted finding {number} about {name}"), "the finding is accepted")
+        };
+        let warnings = warnings.chain(crashes).chain(advisories).zip(1..).map(check);
+        warnings.chain(self.accepted_findings().into_iter().zip(1..).map(accepted)).collect()
     }
 
     fn remark(&self, rule: &str, seed: u64, detail: &str) -> Remark {

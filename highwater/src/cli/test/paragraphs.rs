@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use account::plain::counted;
 use scenario::text::quote_path;
+use search::sweep::explanation;
 use search::sweep::failures::FailureGroup;
 use search::sweep::show::MAX_SEED_RANGES;
 use service_test::results::CrashGroup;
@@ -105,7 +106,8 @@ impl Summary<'_> {
         let mut text = String::new();
         if group.runs() > 1 {
             let seeds = group.seed_lines(self.plan, MAX_SEED_RANGES).join("");
-            text += &hanging("", &format!("{}, {seeds}", group.title()));
+            let runs = counted(group.runs(), "run");
+            text += &hanging("", &format!("{runs} failed: {}, {seeds}", explanation::title(&group.first)));
             if (1..group.runs()).contains(&(saved.len() as u64)) {
                 text += &hanging(
                     "",

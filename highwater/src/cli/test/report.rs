@@ -122,14 +122,17 @@ fn text(verbosity: Verbosity, summary: &Summary<'_>) -> String {
 
 fn save_overview(dir: &Path, summary: &Summary<'_>, pages: &[Page]) -> Result<PathBuf, String> {
     let suites = [summary.suite()];
+    let totals = &summary.results.totals;
+    let reruns = pages::reruns(summary.plan, totals, pages, 0);
     let mut overview =
-        overview::sweep::overview(summary.plan, &summary.results.totals, &summary.info, pages, &suites);
+        overview::sweep::overview(summary.plan, totals, &summary.info, pages, &reruns, &suites);
     overview.title = format!("Test of {}: {}", summary.setup.options.name, summary.results.basis.promise);
     summary.label_ledger(&mut overview.scope);
     overview.scope.extend(summary.scope());
     for (group, (_, saved)) in overview.groups.iter_mut().zip(summary.failures()) {
         if let Some(first) = saved.first() {
-            group.title = first.title();
+            let claim = std::mem::replace(&mut group.title, first.title());
+            group.paragraphs.insert(0, claim);
         }
         let run = |seed: u64| {
             let page = pages.iter().find(|page| page.seed == seed).and_then(|page| page.file.clone().ok());

@@ -98,7 +98,9 @@ impl Summary<'_> {
         standing: &Standing,
         if_open: Verdict,
     ) -> Option<Check> {
-        let name = format!("{prefix}{}", remark.message);
+        // CI servers know a test by its name, so that has no counts or times, and stays when it is accepted.
+        let about = Vec::from_iter(id.about.iter().map(String::as_str)).join(", ");
+        let name = format!("{prefix}{} {about}", id.name).trim_end().to_owned();
         match standing {
             Standing::Open => {
                 remark.detail +=
@@ -107,7 +109,7 @@ impl Summary<'_> {
             }
             Standing::Accepted { reason } => {
                 remark.detail = format!("Accepted: {reason}\n{}", remark.detail);
-                Some(Check { remarks: vec![remark], ..Check::excused(format!("accepted: {name}"), reason) })
+                Some(Check { remarks: vec![remark], ..Check::excused(name, reason) })
             }
             Standing::Undecided { .. } => None,
         }

@@ -39,6 +39,28 @@ impl Question {
         [Question::Loss, Question::Duplicates].into_iter().chain(stated).chain([Question::Checks]).collect()
     }
 
+    /// Says that a plan has broken the question.
+    pub fn breach(&self) -> String {
+        match self {
+            Question::Loss => "acknowledged messages are lost".to_owned(),
+            Question::Duplicates => "messages are written twice".to_owned(),
+            Question::Invariant(name) => format!("{} is broken", account::invariant_title(name, 0)),
+            Question::Checks => "another check fails".to_owned(),
+        }
+    }
+
+    /// Returns true if a run that has broken the question fails for it. Otherwise the scenario allows that harm.
+    pub fn fails(&self, run: &RunSummary) -> bool {
+        match self {
+            // No checker reports a loss that only the ledger counts.
+            Question::Loss if run.verdict == Verdict::Violation && run.failure.is_none() => true,
+            Question::Loss => run.fails_checker(Checker::LostWrite),
+            Question::Duplicates => run.fails_checker(Checker::Duplicate),
+            Question::Invariant(name) => run.fails_invariant(name),
+            Question::Checks => true,
+        }
+    }
+
     /// Returns `None` if the run does not decide it.
     fn holds_in(&self, outcome: &Outcome) -> Option<bool> {
         let report = &outcome.report;

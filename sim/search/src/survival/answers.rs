@@ -3,10 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use account::Verdict;
+use account::{Finding, RunReport, Severity, Verdict, ViolationReport};
+use checkers::Checker;
 use serde::{Deserialize, Serialize};
 
 use crate::plans::{FaultPlan, Question};
+use crate::sweep::explanation;
 use crate::sweep::failures::{FailureKind, Failures};
 use crate::sweep::summary::RunSummary;
 
@@ -53,8 +55,6 @@ pub struct CaseAnswers {
     /// The number of plans, by their number of faults.
     pub plans: BTreeMap<u32, u64>,
     pub answers: Vec<Answer>,
-    /// The first plan with the most serious verdict, unless all have passed.
-    worst: Option<TriedPlan>,
 }
 
 /// What the plans of one case show about one question.
@@ -67,6 +67,8 @@ pub struct Answer {
     undecided_with: Option<u32>,
     /// The first plan that breaks the question. [`Question::Checks`] has the first of each kind of failure, in order.
     examples: Vec<TriedPlan>,
+    /// Of the plans that fail for the question, the first with the most serious verdict.
+    worst: Option<TriedPlan>,
 }
 
 /// A plan that the report shows.
@@ -81,6 +83,66 @@ pub struct CounterExample {
     pub reproduce: Option<String>,
     /// The path of its HTML page.
     pub page: Option<String>,
+    /// The report of its scenario, if that was run.
+    pub report: Option<RunReport>,
+}
+
+impl CounterExample {
+    /// Returns the finding with which the plan breaks a question. Its line is one of the user's file.
+    pub fn finding(&self, question: &Question) -> Finding {
+        let run = &self.tried.summary;
+        let report = self.report.as_ref();
+        let of_checker =
+            |checker: Checker| explanation::of_violation(report?, |it| it.name == checker.name());
+        let found = match question {
+            Question::Loss => of_checker(Checker::LostWrite),
+            Question::Duplicates => of_checker(Checker::Duplicate),
+            Question::Invariant(name) => report.and_then(|report| explanation::of_invariant(report, name)),
+            // An invariant has its own question, so something else has broken this one.
+            Question::Checks if matches!(run.failure, Some(FailureKind::Invariant { .. })) => {
+                let is_other = |it: &ViolationReport| it.guaranteed && it.invariant().is_none();
+                let other = report.and_then(|report| explanation::of_violation(report, is_other));
+                other.or_else(|| Some(explanation::of_failure(run, report)))
+            }
+            Question::Checks => Some(explanation::of_failure(run, report)),
+        };
+        let mut finding = found.unwrap_or_else(|| Finding {
+            claim: question.breach(),
+            what: if self.tried.fails(question) { run.reason.clone() } else { String::new() },
+            ..Finding::default()
+        });
+
+        // The report has the lines of the plan's file, and the summary those of the user's.
+        let broken = |name: &str| match report {
+            Some(report) => {
+                finding.violations.iter().any(|it| report.violations[*it].invariant() == Some(name))
+            }
+            None => *question == Question::Invariant(name.to_owned()),
+        };
+        let invariant = run.invariants.iter().find(|it| broken(&it.name));
+        finding.line = Some(invariant.map_or(run.source_line, |it| it.line).max(1));
+
+        // The plan's file forbids even the harm that the user's allows.
+        if !self.tried.fails(question) {
+            finding.severity = Severity::Allowed;
+            finding.help = None;
+        }
+        finding
+    }
+
+    /// Returns the findings of its questions, each once. One that fails the plan comes before one that is allowed.
+    pub fn findings(&self) -> Vec<Finding> {
+        let mut all = Vec::from_iter(self.questions.iter().map(|question| self.finding(question)));
+        all.sort_by_key(|finding| finding.severity);
+
+        let mut findings: Vec<Finding> = Vec::new();
+        for finding in all {
+            if findings.iter().all(|known| known.claim != finding.claim) {
+                findings.push(finding);
+            }
+        }
+        findings
+    }
 }
 
 impl TriedPlan {
@@ -88,6 +150,17 @@ impl TriedPlan {
     fn order(&self) -> (u32, u32, u64, u64, u32) {
         let entry = &self.entry;
         (entry.plan.faults, entry.level, self.summary.seed, entry.batch, entry.index_in_batch)
+    }
+
+    /// Returns true if the plan fails for this question. Each plan that fails does so for at least one.
+    pub fn fails(&self, question: &Question) -> bool {
+        let run = &self.summary;
+        let mut failed = self.entry.broken.iter().filter(|it| it.fails(run)).peekable();
+        match failed.peek() {
+            _ if !run.verdict.is_failure() => false,
+            Some(_) => failed.any(|it| it == question),
+            None => *question == Question::Checks,
+        }
     }
 
     fn failure_kind(&self) -> (Verdict, FailureKind) {
@@ -121,9 +194,8 @@ impl Survival {
 
     /// Gives new numbers to the plans that are kept.
     pub(super) fn renumber(&mut self, number_of: impl Fn(&TriedPlan) -> u64) {
-        for case in &mut self.cases {
-            let examples = case.answers.iter_mut().flat_map(|answer| &mut answer.examples);
-            for tried in examples.chain(&mut case.worst) {
+        for answer in self.cases.iter_mut().flat_map(|case| &mut case.answers) {
+            for tried in answer.examples.iter_mut().chain(&mut answer.worst) {
                 tried.entry.number = number_of(tried);
             }
         }
@@ -133,7 +205,7 @@ impl Survival {
 impl CaseAnswers {
     pub fn new(questions: Vec<Question>, scope: Vec<String>) -> CaseAnswers {
         let answers = questions.into_iter().map(Answer::new).collect();
-        CaseAnswers { scope, plans: BTreeMap::new(), answers, worst: None }
+        CaseAnswers { scope, plans: BTreeMap::new(), answers }
     }
 
     /// Returns the most faults that any plan had.
@@ -159,9 +231,10 @@ impl CaseAnswers {
         }
 
         let rank = |plan: &TriedPlan| (Reverse(plan.summary.verdict.severity()), plan.order());
-        let is_worst = self.worst.as_ref().is_none_or(|worst| rank(tried) < rank(worst));
-        if tried.summary.verdict.is_failure() && is_worst {
-            self.worst = Some(tried.clone());
+        for answer in self.answers.iter_mut().filter(|answer| tried.fails(&answer.question)) {
+            if answer.worst.as_ref().is_none_or(|worst| rank(tried) < rank(worst)) {
+                answer.worst = Some(tried.clone());
+            }
         }
     }
 
@@ -179,30 +252,42 @@ impl CaseAnswers {
         let mut shown: Vec<(&TriedPlan, &Question)> = Vec::new();
         for answer in &self.answers {
             shown.extend(answer.examples.iter().map(|tried| (tried, &answer.question)));
+
+            // A failure needs a counter-example too: the first loss may be allowed, and only a later one forbidden.
+            let is_shown = |worst: &&TriedPlan| {
+                let mut failed = answer.examples.iter().filter(|tried| tried.fails(&answer.question));
+                failed.any(|tried| tried.summary.verdict == worst.summary.verdict)
+            };
+            shown.extend(
+                answer.worst.iter().filter(|worst| !is_shown(worst)).map(|worst| (worst, &answer.question)),
+            );
         }
 
-        // The exit code needs a counter-example too: the first loss may be allowed, and only a later one forbidden.
-        if let Some(worst) = &self.worst
-            && shown.iter().all(|(tried, _)| tried.summary.verdict != worst.summary.verdict)
-        {
-            shown.extend(worst.entry.broken.iter().map(|question| (worst, question)));
-        }
-
-        shown.sort_by_key(|(tried, _)| tried.order());
+        // A merge has one plan with two verdicts if its shards disagree.
+        let key = |tried: &TriedPlan| (tried.order(), tried.summary.verdict);
+        shown.sort_by_key(|(tried, _)| key(tried));
         let of_plan = |uses: &[(&TriedPlan, &Question)]| CounterExample {
             tried: uses[0].0.clone(),
             questions: uses.iter().map(|(_, question)| (*question).clone()).collect(),
             file: None,
             reproduce: None,
             page: None,
+            report: None,
         };
-        shown.chunk_by(|a, b| a.0.order() == b.0.order()).map(of_plan).collect()
+        shown.chunk_by(|a, b| key(a.0) == key(b.0)).map(of_plan).collect()
     }
 }
 
 impl Answer {
     fn new(question: Question) -> Answer {
-        Answer { question, broken_plans: 0, undecided_plans: 0, undecided_with: None, examples: Vec::new() }
+        Answer {
+            question,
+            broken_plans: 0,
+            undecided_plans: 0,
+            undecided_with: None,
+            examples: Vec::new(),
+            worst: None,
+        }
     }
 
     fn add_broken(&mut self, tried: &TriedPlan) {
@@ -216,6 +301,11 @@ impl Answer {
         }
         self.examples.sort_by_key(TriedPlan::order);
         self.examples.truncate(MAX_FAILURE_KINDS);
+    }
+
+    /// Returns the worst verdict of the plans that fail for the question, if there are any.
+    pub fn failure(&self) -> Option<Verdict> {
+        self.worst.as_ref().map(|worst| worst.summary.verdict)
     }
 
     /// Returns the fewest faults of a plan that has broken the question.

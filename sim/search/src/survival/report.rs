@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use account::Verdict;
-use account::plain::{counted, thousands};
+use account::plain::{counted, sanitize, thousands};
 use reports::terminal::{Verbosity, WIDTH};
 
 use super::answers::{Answer, CounterExample, MAX_FAILURE_KINDS, Survival};
@@ -15,7 +15,6 @@ use crate::sweep::totals::SweepTotals;
 
 /// The column at which an answer begins, beside its question.
 const ANSWER_COLUMN: usize = 35;
-const EXAMPLE_INDENT: &str = "    ";
 
 /// The outcome of a sweep of plans.
 pub struct SurvivalReport<'a> {
@@ -58,7 +57,7 @@ impl SurvivalReport<'_> {
         Some(answer.survives(self.complete_faults())?.min(self.survival.cases[case].most_faults()))
     }
 
-    pub(super) fn examples_of(&self, case: usize, question: &Question) -> Vec<&CounterExample> {
+    pub fn examples_of(&self, case: usize, question: &Question) -> Vec<&CounterExample> {
         let of_case = self.examples.iter().filter(|example| example.tried.summary.case == case);
         of_case.filter(|example| example.questions.contains(question)).collect()
     }
@@ -72,7 +71,7 @@ impl SurvivalReport<'_> {
     }
 
     /// Returns an answer such as `survives 1 fault, but not 2`.
-    pub(super) fn sentence(&self, case: usize, answer: &Answer) -> String {
+    pub fn sentence(&self, case: usize, answer: &Answer) -> String {
         let tried = self.survival.cases[case].total_plans();
         let held = tried.saturating_sub(answer.undecided_plans);
         let text = match (self.survives(case, answer), answer.fails_with()) {
@@ -181,33 +180,41 @@ impl SurvivalReport<'_> {
         text + &show::shard_and_skipped(self.sweep)
     }
 
-    /// Renders the summary for the terminal. `pages` is the list of HTML pages.
-    pub fn page(&self, verbosity: Verbosity, pages: &str, verdict: Verdict) -> String {
+    /// Renders the summary for the terminal, with styles and sanitized. `pages` is the list of HTML pages, and `file` the
+    /// path of the only scenario.
+    pub fn page(&self, verbosity: Verbosity, pages: &str, file: &str, verdict: Verdict) -> String {
         let info = self.info();
-        let mut page = String::new();
+        let mut above = String::new();
         if verbosity == Verbosity::Verbose {
-            show::tables(&mut page, self.sweep, &self.totals);
-            show::speed_and_digest(&mut page, &self.totals, &SweepInfo { planned: self.totals.runs, ..info });
-            page.push('\n');
+            show::tables(&mut above, self.sweep, &self.totals);
+            show::speed_and_digest(
+                &mut above,
+                &self.totals,
+                &SweepInfo { planned: self.totals.runs, ..info },
+            );
+            above.push('\n');
         }
 
+        let mut blocks = String::new();
+        let mut below = String::new();
         if verbosity == Verbosity::Quiet {
             let failed = self.examples.iter().find(|example| example.tried.summary.verdict.is_failure());
-            page.extend(failed.and_then(|example| example.reproduce.clone()).map(|command| command + "\n"));
+            below.extend(failed.and_then(|example| example.reproduce.clone()).map(|command| command + "\n"));
         } else {
-            self.enumerated().iter().for_each(|line| wrapped(&mut page, "", line));
-            (0..self.sweep.cases.len()).for_each(|case| self.write_answers(&mut page, case));
-            let _ = writeln!(page, "{pages}");
+            self.enumerated().iter().for_each(|line| wrapped(&mut above, "", line));
+            (0..self.sweep.cases.len()).for_each(|case| self.write_answers(&mut above, case));
+            blocks.extend(self.examples.iter().map(|example| self.blocks(example, file)));
+            let _ = writeln!(below, "{pages}");
         }
 
         if verbosity != Verbosity::Quiet || self.totals.has_own_invariants() {
             show::invariants(self.sweep, &self.totals, &info)
                 .iter()
-                .for_each(|line| wrapped(&mut page, "", line));
+                .for_each(|line| wrapped(&mut below, "", line));
         }
-        self.scope().iter().for_each(|line| wrapped(&mut page, "", line));
-        let _ = writeln!(page, "{}  {}", verdict.word(), self.result());
-        page
+        self.scope().iter().for_each(|line| wrapped(&mut below, "", line));
+        let _ = writeln!(below, "{}  {}", verdict.word(), self.result());
+        format!("{}{blocks}{}", sanitize(&above), sanitize(&below))
     }
 
     fn write_answers(&self, page: &mut String, case: usize) {
@@ -218,24 +225,20 @@ impl SurvivalReport<'_> {
         }
 
         for answer in &own.answers {
-            let examples = self.examples_of(case, &answer.question);
-            let colon = if examples.is_empty() { "" } else { ":" };
-            write_row(page, &answer.question.to_string(), &(self.sentence(case, answer) + colon));
-
-            for (index, example) in examples.iter().enumerate() {
-                wrapped(page, EXAMPLE_INDENT, &example.tried.entry.plan.description);
-                // Otherwise the question itself says what has gone wrong.
-                if answer.question == Question::Checks || index > 0 {
-                    wrapped(page, &format!("{EXAMPLE_INDENT}  "), &example.tried.summary.reason);
-                }
-                if let Some(command) = &example.reproduce {
-                    let _ = writeln!(page, "{EXAMPLE_INDENT}{command}");
-                }
-            }
-            if examples.len() >= MAX_FAILURE_KINDS {
-                wrapped(page, EXAMPLE_INDENT, "plans may fail in further ways; --jsonl FILE writes them all");
+            write_row(page, &answer.question.to_string(), &self.sentence(case, answer));
+            if self.examples_of(case, &answer.question).len() >= MAX_FAILURE_KINDS {
+                wrapped(page, "    ", "plans may fail in further ways; --jsonl FILE writes them all");
             }
         }
+    }
+
+    /// Renders each finding of a counter-example, with its plan.
+    fn blocks(&self, example: &CounterExample, file: &str) -> String {
+        let case = example.tried.summary.case;
+        let plan = self.label(case, &example.tried.entry.plan.description);
+        let ending = show::block_ending("plan", &plan, example.reproduce.as_deref());
+        let block = |finding| format!("\n{}{ending}", show::block(self.sweep, case, file, finding));
+        example.findings().iter().map(block).collect()
     }
 }
 
@@ -250,14 +253,5 @@ fn write_row(page: &mut String, question: &str, answer: &str) {
     for row in textwrap::wrap(answer, WIDTH - ANSWER_COLUMN) {
         let _ = writeln!(page, "{beside:<ANSWER_COLUMN$}{row}");
         beside = "";
-    }
-}
-
-impl CounterExample {
-    /// Returns a line such as `plan 98, with 2 faults, breaks: no acknowledged message is lost`.
-    pub fn title(&self) -> String {
-        let entry = &self.tried.entry;
-        let questions = Vec::from_iter(self.questions.iter().map(Question::to_string)).join("; ");
-        format!("plan {}, with {}, breaks: {questions}", entry.number, faults(entry.plan.faults))
     }
 }

@@ -1,30 +1,49 @@
-//! The checks of a sweep, which give its verdict: the runs of each case, the runs that are missing, each invariant, each
-//! fault that the user has written, and what a folder has besides the scenarios.
+//! The checks of a sweep, which give its verdict: the invariants and the other checks of each case, the runs that are
+//! missing, each fault that the user has written, and what a folder has besides the scenarios.
+//!
+//! CI servers follow a result from build to build by its name. So neither the name of a check nor the message of a
+//! failure has a seed or a count: those are in the failure's detail.
 
 use std::ops::Range;
 
 use account::plain::counted;
-use account::{Check, INVARIANT, InvariantKind, InvariantStatus, Remark, Verdict, invariant_title};
+use account::{Check, Finding, INVARIANT, InvariantKind, InvariantStatus, Remark, Verdict, invariant_title};
 use reports::ci::{SKIPPED, Suite, UNREACHED_INVARIANT};
 
-use super::failures::FailureKind;
-use super::invariants::InvariantTally;
+use super::explanation::{self, Reruns};
+use super::failures::{FailureGroup, FailureKind, SeedList};
+use super::invariants::{InvariantTally, RunKey};
 use super::plan::{Plan, Skipped};
-use super::show::{SweepInfo, summary_of_counts, unreached};
+use super::show::{ALL_RUNS, MAX_SEED_RANGES, SweepInfo, summary_of_counts, unreached};
 use super::summary::RunSummary;
 use super::totals::SweepTotals;
 
+/// The check of everything but the scenario's own invariants.
+const OTHER_CHECKS: &str = "checkers and expectations";
+
 /// Returns a suite for each scenario, and for each skipped path. `file` is the path of the only scenario.
-pub fn suites(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: &str) -> Vec<Suite> {
+pub fn suites(
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    reruns: &Reruns,
+    file: &str,
+) -> Vec<Suite> {
     suites_of_runs(plan, totals, info, file, |own, indexes| {
         let planned = match plan.cases[indexes.start].member {
             Some(_) => plan.shard_seeds() * indexes.len() as u64,
             None => info.planned,
         };
         let progress = format!("{} of {planned} runs were made", own.runs);
+        let unfinished = SweepInfo { planned, ..*info }.unfinished(own.runs, &progress);
 
-        let mut checks = Vec::from_iter(indexes.map(|index| case_check(plan, own, index)));
-        checks.extend(SweepInfo { planned, ..*info }.unfinished(own.runs, &progress));
+        let mut checks = Vec::new();
+        for case in indexes {
+            let runs = CaseRuns { plan, totals: own, reruns, case };
+            checks.push(runs.other_checks());
+            checks.extend(runs.invariants().map(|tally| runs.invariant_check(tally)));
+        }
+        checks.push(unfinished.unwrap_or_else(|| Check::held(ALL_RUNS)));
         checks.extend(fault_checks(own, totals.is_shard));
         checks
     })
@@ -45,8 +64,8 @@ pub(crate) fn suites_of_runs(
             None => (&plan.scenario, file),
         };
         let mut checks = checks_of(own, indexes);
-        checks
-            .extend(own.invariants.tallies().into_iter().filter_map(|it| invariant_check(it, totals, info)));
+        let sometimes = own.invariants.tallies().into_iter().filter(|it| it.kind == InvariantKind::Sometimes);
+        checks.extend(sometimes.map(|tally| sometimes_check(tally, totals, info)));
 
         // The runs of all scenarios are interleaved, so each gets a share of the time.
         let share = if totals.runs == 0 { 1.0 } else { own.runs as f64 / totals.runs as f64 };
@@ -56,30 +75,141 @@ pub(crate) fn suites_of_runs(
 
     let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
     suites.extend(plan.skipped.iter().map(skipped_suite));
+
+    let verdict = reports::ci::verdict(&suites);
+    assert!(verdict.severity() >= totals.worst().severity(), "the verdict of each run is under a check");
     suites
 }
 
-/// Returns the check of one variant with its options, with a remark on each of its runs that are shown.
-fn case_check(plan: &Plan, totals: &SweepTotals, index: usize) -> Check {
-    let shown = totals.failing.values().filter(|summary| summary.case == index);
-    let remarks = shown.map(|summary| remark(plan, summary)).collect();
-    let runs: u64 = totals.of_case(index).map(|(_, runs)| runs).sum();
-    runs_check(format!("{}: {runs} runs", plan.cases[index].name()), totals, index, remarks)
+/// The runs of one variant with its options.
+struct CaseRuns<'a> {
+    plan: &'a Plan,
+    /// Those of the whole scenario.
+    totals: &'a SweepTotals,
+    reruns: &'a Reruns,
+    case: usize,
 }
 
-/// Returns the check with the worst verdict of the runs of a case.
-pub(crate) fn runs_check(name: String, totals: &SweepTotals, case: usize, mut remarks: Vec<Remark>) -> Check {
-    let runs: u64 = totals.of_case(case).map(|(_, runs)| runs).sum();
-    if runs == 0 {
-        return Check::unfinished(name, Verdict::Undecided, "no run was made");
+impl CaseRuns<'_> {
+    /// Returns the invariants with `always` or `never`, each of which has a check of its own.
+    fn invariants(&self) -> impl Iterator<Item = &InvariantTally> {
+        let tallies = self.totals.invariants.tallies().into_iter();
+        tallies.filter(|tally| tally.kind != InvariantKind::Sometimes && tally.cases.contains_key(&self.case))
     }
 
-    // Only the first few runs that have not passed are kept, and those may be of other cases.
-    let passed = totals.verdicts.get(&(case, Verdict::Pass)).copied().unwrap_or(0);
-    if remarks.is_empty() && passed < runs {
-        remarks.push(Remark::new("sweep", format!("{} of {runs} runs did not pass", runs - passed)));
+    fn groups(&self) -> impl Iterator<Item = &FailureGroup> {
+        self.totals.failures.groups().into_iter().filter(|group| group.seeds.contains_key(&self.case))
     }
-    Check::new(name, Verdict::of(totals.of_case(case).map(|(verdict, _)| verdict)), remarks)
+
+    /// Returns the check of the runs that no invariant has failed, with a remark on each kind of failure.
+    fn other_checks(&self) -> Check {
+        let name = self.plan.cases[self.case].check_name(OTHER_CHECKS);
+        if self.totals.of_case(self.case).next().is_none() {
+            return Check::unfinished(name, Verdict::Undecided, "no run was made");
+        }
+
+        let has_own_check = |group: &&FailureGroup| {
+            let mut failed =
+                self.invariants().filter(|it| it.cases[&self.case].verdicts.contains(&group.first.verdict));
+            failed.any(|tally| is_about(group, tally))
+        };
+        let (of_invariants, others): (Vec<_>, Vec<_>) = self.groups().partition(has_own_check);
+
+        // Not every run is in a group, so the verdict comes from the counts.
+        let has_other_runs = |(verdict, runs): &(Verdict, u64)| {
+            let groups = of_invariants.iter().filter(|group| group.first.verdict == *verdict);
+            *runs > groups.map(|group| group.seeds[&self.case].count()).sum()
+        };
+        let verdicts = self.totals.of_case(self.case).filter(has_other_runs).map(|(verdict, _)| verdict);
+        let verdict = Verdict::of(verdicts.chain([Verdict::Pass]));
+        if verdict == Verdict::Pass && !of_invariants.is_empty() {
+            return Check::excused(name, "a run that an invariant has failed counts only for that invariant");
+        }
+
+        let mut remarks =
+            Vec::from_iter(others.iter().map(|it| self.remark_on_group(it, &it.seeds[&self.case])));
+        if remarks.is_empty() && verdict != Verdict::Pass {
+            remarks.push(Remark::new("sweep", "some runs did not pass"));
+        }
+        Check::new(name, verdict, remarks)
+    }
+
+    fn invariant_check(&self, tally: &InvariantTally) -> Check {
+        let title = invariant_title(&tally.name, 0);
+        let name = self.plan.cases[self.case].check_name(&title);
+        let own = &tally.cases[&self.case];
+
+        if let Some(seed) = own.failed.first() {
+            let remark = match self.groups().find(|group| is_about(group, tally)) {
+                Some(group) => self.remark_on_group(group, &own.failed),
+                // Another failure has decided each of these runs.
+                None => {
+                    let report = self.reruns.get(&(seed, self.case));
+                    let finding = report.and_then(|report| explanation::of_invariant(report, &tally.name));
+                    let remark =
+                        Remark { line: tally.line.max(1), ..Remark::new(INVARIANT, title + " is broken") };
+                    self.with_seeds(remark, finding.as_ref(), (seed, self.case), &own.failed)
+                }
+            };
+            return Check::new(name, Verdict::of(own.verdicts.iter().copied()), vec![remark]);
+        }
+
+        if own.outcomes.contains(&InvariantStatus::Broken) {
+            Check::excused(name, "the scenario lets it break")
+        } else if own.outcomes.contains(&InvariantStatus::Held) {
+            Check::held(name)
+        } else if tally.count(InvariantStatus::Held) + tally.count(InvariantStatus::Broken) > 0 {
+            Check::excused(name, "only the runs of other variants have decided it")
+        } else {
+            let remark =
+                Remark { line: tally.line.max(1), ..Remark::new("sweep", title + " held in no run") };
+            Check::new(name, Verdict::Undecided, vec![remark])
+        }
+    }
+
+    fn remark_on_group(&self, group: &FailureGroup, seeds: &SeedList) -> Remark {
+        let example = (group.first.seed, group.first.case);
+        let finding = explanation::of_failure(&group.first, self.reruns.get(&example));
+        self.with_seeds(remark(&group.first), Some(&finding), example, seeds)
+    }
+
+    /// Adds the finding of the run `example` to a remark, and the seeds with which this case fails in that way.
+    fn with_seeds(
+        &self,
+        remark: Remark,
+        finding: Option<&Finding>,
+        example: RunKey,
+        seeds: &SeedList,
+    ) -> Remark {
+        let first = seeds.first().expect("a failure has a seed");
+        let mut runs =
+            format!("runs: {} ended in this way: {}", seeds.count(), seeds.describe(MAX_SEED_RANGES));
+        if example != (first, self.case) {
+            runs += &format!(
+                "; the lines above describe seed {} of {}",
+                example.0,
+                self.plan.cases[example.1].name()
+            );
+        }
+
+        Remark {
+            line: finding.and_then(|finding| finding.line).unwrap_or(remark.line),
+            detail: finding.map_or(String::new(), |finding| detail(finding, &remark.message)) + &runs,
+            message: self.plan.cases[self.case].check_name(&remark.message),
+            reproduce: self.plan.reproduce(first, self.case),
+            ..remark
+        }
+    }
+}
+
+fn is_about(group: &FailureGroup, tally: &InvariantTally) -> bool {
+    matches!(&group.first.failure, Some(FailureKind::Invariant { name }) if *name == tally.name)
+}
+
+/// Returns the lines of a finding for the detail of a remark, each with its line break.
+pub(crate) fn detail(finding: &Finding, message: &str) -> String {
+    let claim = Some(finding.claim.as_str()).filter(|claim| *claim != message);
+    claim.into_iter().chain(finding.details().lines()).flat_map(|line| [line, "\n"]).collect()
 }
 
 /// Returns a check for each fault that has taken effect in no run of its scenario, and so has tested nothing.
@@ -99,30 +229,23 @@ fn fault_checks(totals: &SweepTotals, is_shard: bool) -> impl Iterator<Item = Ch
     })
 }
 
-/// Returns `None` for an invariant that is broken, since the runs that have broken it tell of that.
-fn invariant_check(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> Option<Check> {
+/// Returns the check of a `sometimes`, which any case of its scenario may reach.
+fn sometimes_check(tally: &InvariantTally, totals: &SweepTotals, info: &SweepInfo) -> Check {
     let name = invariant_title(&tally.name, 0);
-    if tally.count(InvariantStatus::Broken) > 0 {
-        return None;
+    if !tally.is_unreached() {
+        return Check::held(name);
     }
-    if tally.count(InvariantStatus::Held) + tally.count(InvariantStatus::Reached) > 0 {
-        return Some(Check::held(name));
+    if totals.is_shard {
+        return Check::excused(name, unreached(tally, totals, info));
     }
 
-    let is_sometimes = tally.kind == InvariantKind::Sometimes;
-    let remark = |rule: &str, problem: &str| Remark {
+    let remark = Remark {
         line: tally.line.max(1),
-        detail: if is_sometimes { unreached(tally, totals, info) } else { String::new() },
-        ..Remark::new(rule, format!("{name} {problem}"))
+        detail: unreached(tally, totals, info),
+        ..Remark::new(UNREACHED_INVARIANT, format!("{name} was never reached"))
     };
-    Some(if !is_sometimes {
-        Check::new(&name, Verdict::Undecided, vec![remark("sweep", "held in no run")])
-    } else if totals.is_shard {
-        Check::excused(&name, unreached(tally, totals, info))
-    } else {
-        let verdict = if info.is_whole(totals) { Verdict::Expectation } else { Verdict::Undecided };
-        Check::new(&name, verdict, vec![remark(UNREACHED_INVARIANT, "was never reached")])
-    })
+    let verdict = if info.is_whole(totals) { Verdict::Expectation } else { Verdict::Undecided };
+    Check::new(name, verdict, vec![remark])
 }
 
 pub fn skipped_suite(skipped: &Skipped) -> Suite {
@@ -131,38 +254,22 @@ pub fn skipped_suite(skipped: &Skipped) -> Suite {
     Suite::of_file(&skipped.path.display().to_string(), check)
 }
 
-/// Returns the remark on a run that has not passed.
-pub fn remark(plan: &Plan, summary: &RunSummary) -> Remark {
+/// Returns the rule, the line and the message for a run that has not passed.
+pub fn remark(summary: &RunSummary) -> Remark {
     let promised = summary.violations.iter().find(|v| v.promised);
     let deciding = match (promised, &summary.failure) {
         (None, Some(FailureKind::Finding { checker, .. })) => Some(checker),
         _ => promised.or(summary.violations.first()).map(|found| &found.name),
     };
-    let invariant = match &summary.failure {
-        Some(FailureKind::Invariant { name }) => Some(invariant_title(name, 0)),
-        _ => None,
+    let rule = match (summary.verdict, &summary.failure, deciding) {
+        (Verdict::Violation, Some(FailureKind::Invariant { .. }), _) => INVARIANT,
+        (Verdict::Violation, _, Some(checker)) => checker,
+        (verdict, ..) => verdict.name(),
     };
-    let rule = match (summary.verdict, deciding) {
-        (Verdict::Violation, _) if invariant.is_some() => INVARIANT.to_owned(),
-        (Verdict::Violation, Some(checker)) => checker.clone(),
-        (verdict, _) => verdict.name().to_owned(),
-    };
-
-    // A step that fails later decides the verdict, but the invariant may be its cause.
-    let mut detail = summary.reason.clone();
-    for broken in summary.invariants.iter().filter(|it| it.outcome == InvariantStatus::Broken) {
-        if invariant != Some(invariant_title(&broken.name, 0)) {
-            detail += &format!("\n{} is broken too", invariant_title(&broken.name, broken.line));
-        }
-    }
 
     Remark {
         error: matches!(summary.verdict, Verdict::Crash | Verdict::Nondeterministic),
-        file: None,
         line: summary.source_line,
-        message: format!("seed {}: {}", summary.seed, invariant.as_ref().unwrap_or(&rule)),
-        rule,
-        detail,
-        reproduce: plan.reproduce(summary.seed, summary.case),
+        ..Remark::new(rule, explanation::title(summary))
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use account::Verdict;
-use account::plain::{counted, thousands};
+use account::plain::thousands;
 use checkers::Detail;
 use serde::{Deserialize, Serialize};
 use sim::runner::{Mismatch, Outcome, RunFailure};
@@ -179,30 +179,6 @@ impl FailureGroup {
         self.seeds.get(&case).is_some_and(|seeds| seeds.lowest.contains(&seed))
     }
 
-    /// Returns a line such as `10 runs failed: step 3 (line 21) did not hold`.
-    pub fn title(&self) -> String {
-        let what = match &self.first.failure {
-            Some(FailureKind::Finding { checker, cause: None }) => format!("{checker}, guarantee broken"),
-            Some(FailureKind::Finding { checker, cause: Some(cause) }) => format!("{checker} ({cause})"),
-            Some(FailureKind::Invariant { name }) => {
-                let problem =
-                    if self.first.verdict == Verdict::Violation { "is broken" } else { "was never measured" };
-                format!("{} {problem}", account::invariant_title(name, self.first.source_line))
-            }
-            Some(FailureKind::MissingFinding { checker }) => format!("no {checker}"),
-            Some(FailureKind::Step { index, line }) => format!("step {index} (line {line}) did not hold"),
-            Some(FailureKind::Finally { .. }) => "an expectation of \"finally\" did not hold".to_owned(),
-            Some(FailureKind::IdleClient) => "a client made no progress".to_owned(),
-            Some(FailureKind::Stuck { .. } | FailureKind::Message { .. }) | None => {
-                self.first.verdict.label().to_lowercase()
-            }
-        };
-        match self.first.verdict {
-            Verdict::Undecided => format!("{} undecided", counted(self.runs(), "run")),
-            _ => format!("{} failed: {what}", counted(self.runs(), "run")),
-        }
-    }
-
     /// Returns the seeds of each case as a line, with at most `max_ranges` ranges.
     pub fn seed_lines(&self, plan: &Plan, max_ranges: usize) -> Vec<String> {
         let member = &plan.cases[self.first.case].member;
@@ -216,7 +192,15 @@ impl FailureGroup {
 }
 
 impl SeedList {
-    fn add(&mut self, seed: u64) {
+    pub(super) fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub(super) fn first(&self) -> Option<u64> {
+        self.lowest.first().copied()
+    }
+
+    pub(super) fn add(&mut self, seed: u64) {
         self.count += 1;
         self.lowest.insert(seed);
         if self.lowest.len() > MAX_SEEDS {

@@ -1,10 +1,13 @@
 //! Adds up what the runs of one scenario show of its invariants, and finds the `sometimes` that no run has reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use account::plain::{counted, thousands};
-use account::{Extreme, InvariantKind, InvariantReport, InvariantStatus, Side};
+use account::{Extreme, InvariantKind, InvariantReport, InvariantStatus, Side, Verdict};
 use serde::{Deserialize, Serialize};
+
+use super::failures::SeedList;
+use super::summary::RunSummary;
 
 /// One invariant in the line of a run. The names of the fields are those of `sweep --jsonl`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -84,11 +87,22 @@ pub struct InvariantTally {
     pub closest: BTreeMap<(String, Side), (Margin, RunKey)>,
     /// The number of runs that had a time without a measurement.
     pub runs_with_gaps: u64,
+    /// By the index of each case that has the invariant.
+    pub cases: BTreeMap<usize, CaseTally>,
+}
+
+/// One invariant in the runs of one case.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct CaseTally {
+    pub outcomes: BTreeSet<InvariantStatus>,
+    /// The runs that have failed for the invariant, and their verdicts.
+    pub failed: SeedList,
+    pub verdicts: BTreeSet<Verdict>,
 }
 
 impl InvariantTotals {
-    pub fn add(&mut self, run: RunKey, invariants: &[InvariantSummary]) {
-        for invariant in invariants {
+    pub fn add(&mut self, run: &RunSummary) {
+        for invariant in &run.invariants {
             let new = || InvariantTally {
                 name: invariant.name.clone(),
                 kind: invariant.kind,
@@ -96,6 +110,7 @@ impl InvariantTotals {
                 outcomes: BTreeMap::new(),
                 closest: BTreeMap::new(),
                 runs_with_gaps: 0,
+                cases: BTreeMap::new(),
             };
             self.0.entry((invariant.name.clone(), invariant.kind)).or_insert_with(new).add(run, invariant);
         }
@@ -114,10 +129,18 @@ impl InvariantTotals {
 }
 
 impl InvariantTally {
-    fn add(&mut self, run: RunKey, invariant: &InvariantSummary) {
+    fn add(&mut self, summary: &RunSummary, invariant: &InvariantSummary) {
+        let run = (summary.seed, summary.case);
         self.line = self.line.min(invariant.line);
         *self.outcomes.entry(invariant.outcome).or_default() += 1;
         self.runs_with_gaps += u64::from(invariant.unmeasured_seconds > 0.0);
+
+        let case = self.cases.entry(summary.case).or_default();
+        case.outcomes.insert(invariant.outcome);
+        if summary.fails_invariant(&invariant.name) {
+            case.failed.add(summary.seed);
+            case.verdicts.insert(summary.verdict);
+        }
 
         for margin in &invariant.closest {
             let key = (margin.label.clone(), margin.side);
@@ -194,7 +217,8 @@ mod tests {
                     }],
                     unmeasured_seconds: 0.0,
                 };
-                totals.add((seed, 0), &[invariant]);
+                let passed = RunSummary::failed(0, seed, Verdict::Pass, String::new());
+                totals.add(&RunSummary { invariants: vec![invariant], ..passed });
             }
 
             let line = totals.tallies()[0].describe(|(seed, _)| format!("seed {seed}"));

@@ -98,6 +98,14 @@ impl Case {
         }
     }
 
+    /// Returns the name of one of its checks. That of a scenario without a variant stays when variants are added.
+    pub fn check_name(&self, check: &str) -> String {
+        if self.variant.is_none() && self.matrix.is_empty() {
+            return check.to_owned();
+        }
+        format!("{}: {check}", self.name())
+    }
+
     /// Returns the name within its scenario: the variant, followed by the matrix values.
     pub fn name(&self) -> String {
         let mut name = self.variant.clone().unwrap_or_else(|| "(no variant)".to_owned());

@@ -2,20 +2,27 @@
 
 use std::fmt::Write;
 
-use account::plain::{counted, thousands};
-use account::{Check, Verdict, invariant_title};
+use account::plain::{counted, sanitize, sanitize_line, thousands};
+use account::{Check, Finding, Verdict, invariant_title};
 use reports::ci::{self, Suite};
-use reports::terminal::{Verbosity, WIDTH};
+use reports::terminal::{Verbosity, WIDTH, render_finding};
 use scenario::events::{EventKind, event_names};
 use sim::runner::environment::apache;
 
+use super::explanation::{self, Reruns};
 use super::invariants::{InvariantTally, RunKey};
 use super::plan::Plan;
 use super::pool::StopReason;
-use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
+use super::totals::SweepTotals;
 
 /// The most ranges of seeds that the terminal lists for one failure.
 pub const MAX_SEED_RANGES: usize = 10;
+/// The most kinds of failure that the terminal shows without `-v`.
+const MAX_FAILURES_SHOWN: usize = 10;
+/// The name of the check that no run is missing.
+pub(crate) const ALL_RUNS: &str = "all runs were made";
+/// The indentation of the texts in the block of a finding.
+const BLOCK_INDENT: &str = "         ";
 
 /// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +53,7 @@ impl SweepInfo {
         };
 
         let reason = self.stop_reason().unwrap_or("the others are in none of the files");
-        Some(Check::unfinished("all runs were made", verdict, format!("{progress}: {reason}")))
+        Some(Check::unfinished(ALL_RUNS, verdict, format!("{progress}: {reason}")))
     }
 
     /// Describes why the sweep ended before its last run.
@@ -62,27 +69,44 @@ impl SweepInfo {
     }
 }
 
-/// Renders the summary for the terminal, up to its [`footer`].
-pub fn page(verbosity: Verbosity, plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
-    let mut page = String::new();
+/// Renders the summary for the terminal, up to its [`footer`]. The result has styles, and is sanitized. `file` is the path
+/// of the only scenario.
+pub fn page(
+    verbosity: Verbosity,
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    reruns: &Reruns,
+    file: &str,
+) -> String {
+    let mut above = String::new();
+    let mut below = String::new();
     match verbosity {
-        Verbosity::Quiet => {}
+        Verbosity::Quiet => return above,
         Verbosity::Normal => {
-            verdicts(&mut page, plan, totals);
+            verdicts(&mut above, plan, totals);
             // The outages of a folder would bury its failures.
             if plan.members().is_empty() {
-                outages(&mut page, plan, totals);
+                outages(&mut above, plan, totals);
             }
-            failure_groups(&mut page, plan, totals, MAX_FAILURES_SHOWN);
         }
         Verbosity::Verbose => {
-            tables(&mut page, plan, totals);
-            failing(&mut page, plan, totals);
-            failure_groups(&mut page, plan, totals, usize::MAX);
-            speed_and_digest(&mut page, totals, info);
+            tables(&mut above, plan, totals);
+            speed_and_digest(&mut below, totals, info);
         }
     }
-    page
+
+    let failures = failure_groups(plan, totals, reruns, file, failures_shown(verbosity));
+    format!("{}{failures}{}", sanitize(&above), sanitize(&below))
+}
+
+/// Returns the most kinds of failure that [`page`] explains.
+pub fn failures_shown(verbosity: Verbosity) -> usize {
+    match verbosity {
+        Verbosity::Quiet => 0,
+        Verbosity::Normal => MAX_FAILURES_SHOWN,
+        Verbosity::Verbose => usize::MAX,
+    }
 }
 
 /// Renders the tables of a verbose summary.
@@ -102,10 +126,11 @@ pub fn footer(
     suites: &[Suite],
 ) -> String {
     let mut page = String::new();
+    let failed = totals.failure_groups(plan).into_iter().map(|group| (group.first.seed, group.first.case));
     if verbosity != Verbosity::Quiet {
         page.push('\n');
-    } else if let Some((seed, case)) = totals.failing.keys().next() {
-        let _ = writeln!(page, "{}", plan.reproduce(*seed, *case));
+    } else if let Some((seed, case)) = failed.min() {
+        let _ = writeln!(page, "{}", plan.reproduce(seed, case));
     }
     if verbosity != Verbosity::Quiet || totals.has_own_invariants() {
         invariants(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
@@ -278,33 +303,23 @@ fn event_list(names: &[impl AsRef<str>]) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-fn failing(page: &mut String, plan: &Plan, totals: &SweepTotals) {
-    for summary in totals.failing.values() {
-        let _ = writeln!(page, "\nseed {}: {}", summary.seed, summary.verdict.name());
-        wrapped(page, "  ", &summary.reason);
-        let _ = writeln!(page, "  {}", plan.reproduce(summary.seed, summary.case));
-    }
-    let more = totals.runs - totals.count(Verdict::Pass) - totals.failing.len() as u64;
-    if more > 0 {
-        let _ = writeln!(
-            page,
-            "\n{more} more runs did not pass; --jsonl FILE writes them all (the first {MAX_FAILURES_SHOWN} are shown)"
-        );
-    }
-}
-
-fn failure_groups(page: &mut String, plan: &Plan, totals: &SweepTotals, limit: usize) {
+fn failure_groups(plan: &Plan, totals: &SweepTotals, reruns: &Reruns, file: &str, limit: usize) -> String {
+    let mut page = String::new();
     let mut omitted = totals.runs - totals.count(Verdict::Pass);
     for group in totals.failure_groups(plan).into_iter().take(limit) {
         omitted -= group.runs();
+        let first = &group.first;
+        let seeds = group.seed_lines(plan, MAX_SEED_RANGES).join("; ");
+        let command = plan.reproduce(first.seed, first.case);
+
+        let finding = explanation::of_failure(first, reruns.get(&(first.seed, first.case)));
+        let runs = format!("{} ended in this way: {seeds}", thousands(group.runs()));
+
         page.push('\n');
-        wrapped(page, "", &plan.cases[group.first.case].label(&group.title()));
-        if group.runs() > 1 {
-            group.seed_lines(plan, MAX_SEED_RANGES).iter().for_each(|line| wrapped(page, "  ", line));
-        }
-        wrapped(page, "  ", &format!("With seed {}: {}", group.first.seed, group.first.reason));
-        let _ = writeln!(page, "  {}", plan.reproduce(group.first.seed, group.first.case));
+        page += &block(plan, first.case, file, &finding);
+        page += &block_ending("runs", &runs, Some(&command));
     }
+
     if omitted > 0 {
         let _ = writeln!(
             page,
@@ -312,6 +327,22 @@ fn failure_groups(page: &mut String, plan: &Plan, totals: &SweepTotals, limit: u
             counted(omitted, "run")
         );
     }
+    page
+}
+
+/// Renders a finding as a run does. `file` is the path of the only scenario.
+pub(crate) fn block(plan: &Plan, case: usize, file: &str, finding: &Finding) -> String {
+    let file = plan.cases[case].member.as_ref().map_or(file, |member| &member.file);
+    render_finding(finding, file, WIDTH)
+}
+
+/// Renders the last rows of a [`block`]: which runs have the finding, and the command that repeats one.
+pub(crate) fn block_ending(label: &str, text: &str, command: Option<&str>) -> String {
+    let label = format!("{:<width$}", format!("  {label}:"), width = BLOCK_INDENT.len());
+    let options = textwrap::Options::new(WIDTH).initial_indent(&label).subsequent_indent(BLOCK_INDENT);
+    let command =
+        command.map_or(String::new(), |command| format!("{BLOCK_INDENT}{}\n", sanitize_line(command)));
+    format!("{}\n{command}", textwrap::fill(&sanitize(text), options))
 }
 
 pub(crate) fn speed_and_digest(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {

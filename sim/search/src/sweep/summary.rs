@@ -9,7 +9,7 @@ use std::path::Path;
 use account::coverage::Sketch;
 use account::scope::{Counts, FaultStep};
 use account::withheld::WithheldFaults;
-use account::{RunReport, Verdict};
+use account::{INVARIANT, Mismatch, ProblemKind, RunReport, Verdict};
 use checkers::Checker;
 use scenario::Scenario;
 use serde::Serialize;
@@ -83,6 +83,8 @@ pub struct FindingSummary {
     pub name: String,
     /// True if a guarantee was broken.
     pub promised: bool,
+    /// True if the scenario does not allow it, so that it fails the run.
+    pub forbidden: bool,
     /// A partition, a client, the quorum.
     pub subject: String,
     /// The time of the first occurrence, in virtual seconds.
@@ -137,6 +139,8 @@ struct LineJson<'a> {
 struct FoundJson<'a> {
     name: &'a str,
     promised: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    forbidden: bool,
     subject: &'a str,
     at_seconds: f64,
     count: u64,
@@ -156,9 +160,14 @@ pub fn failure_reason(report: &RunReport) -> String {
 impl RunSummary {
     /// Summarizes a run from its report.
     pub fn from_report(case: usize, report: &RunReport) -> RunSummary {
-        let violations = report.violations.iter().map(|v| FindingSummary {
+        let is_forbidden = |index| {
+            let kind = ProblemKind::Mismatch(Mismatch::Unexpected(index));
+            report.unsettled.problems.iter().any(|problem| problem.kind == kind)
+        };
+        let violations = report.violations.iter().enumerate().map(|(index, v)| FindingSummary {
             name: v.name.clone(),
             promised: v.guaranteed,
+            forbidden: is_forbidden(index),
             subject: v.subject.clone(),
             at_seconds: v.at_seconds,
             count: v.count,
@@ -228,6 +237,19 @@ impl RunSummary {
             same_failure: None,
             later_kafka_versions: BTreeSet::new(),
         }
+    }
+
+    /// Returns true if this invariant is a reason for which the run has failed.
+    pub fn fails_invariant(&self, name: &str) -> bool {
+        matches!(&self.failure, Some(FailureKind::Invariant { name: deciding }) if deciding == name)
+            || self.violations.iter().any(|it| it.forbidden && it.name == INVARIANT && it.subject == name)
+    }
+
+    /// Returns true if a violation of this checker is a reason for which the run has failed.
+    pub fn fails_checker(&self, checker: Checker) -> bool {
+        let name = checker.name();
+        matches!(&self.failure, Some(FailureKind::Finding { checker: deciding, .. }) if deciding == name)
+            || self.violations.iter().any(|it| it.forbidden && it.name == name)
     }
 
     /// Returns the JSON object, which contains nothing machine-dependent.
@@ -376,14 +398,22 @@ fn fault_steps_by_verb(scenario: &Scenario, counts: Counts, verbs: &BTreeSet<Str
 
 impl FindingSummary {
     fn to_json(&self) -> FoundJson<'_> {
-        let FindingSummary { name, promised, subject, at_seconds, count } = self;
-        FoundJson { name, promised: *promised, subject, at_seconds: round(*at_seconds), count: *count }
+        let FindingSummary { name, promised, forbidden, subject, at_seconds, count } = self;
+        FoundJson {
+            name,
+            promised: *promised,
+            forbidden: *forbidden,
+            subject,
+            at_seconds: round(*at_seconds),
+            count: *count,
+        }
     }
 
     fn parse(value: &Value) -> Option<FindingSummary> {
         Some(FindingSummary {
             name: value["name"].as_str()?.to_owned(),
             promised: value["promised"].as_bool()?,
+            forbidden: value["forbidden"] == true,
             subject: value["subject"].as_str()?.to_owned(),
             at_seconds: value["at_seconds"].as_f64()?,
             count: value["count"].as_u64()?,

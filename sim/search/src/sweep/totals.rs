@@ -16,8 +16,6 @@ use super::outages::OutageDistribution;
 use super::plan::{Case, Plan};
 use super::summary::RunSummary;
 
-/// The number of failed runs that are kept for display: those with the lowest seeds.
-pub(crate) const MAX_FAILURES_SHOWN: usize = 10;
 /// The number of different warnings that are counted: the first in alphabetical order, so that the order of runs does not
 /// matter.
 const MAX_WARNINGS: usize = 50;
@@ -49,8 +47,6 @@ pub struct SweepTotals {
     pub passed_with_duplicates: u64,
     /// The longest outages of each case's runs.
     pub outages: BTreeMap<usize, OutageDistribution>,
-    /// The first runs that did not pass, by seed and case.
-    pub failing: BTreeMap<(u64, usize), RunSummary>,
     /// All runs that did not pass, in groups.
     pub failures: Failures,
     /// The number of runs with the failure of a record, and the seed and case of the first.
@@ -99,7 +95,7 @@ impl SweepTotals {
             }
             None => self,
         };
-        of_scenario.invariants.add((summary.seed, summary.case), &summary.invariants);
+        of_scenario.invariants.add(summary);
         for FaultStep { step, verb, line, applied } in &summary.fault_steps {
             *of_scenario.fault_steps.entry((*line, step.clone(), verb.clone())).or_default() |= applied;
         }
@@ -201,10 +197,6 @@ impl SweepTotals {
         }
         if summary.verdict != Verdict::Pass {
             self.failures.add(summary);
-            self.failing.insert(at, summary.clone());
-            if self.failing.len() > MAX_FAILURES_SHOWN {
-                self.failing.pop_last();
-            }
         }
     }
 
@@ -321,6 +313,7 @@ mod tests {
             let found = |promised| FindingSummary {
                 name: "lost-write".into(),
                 promised,
+                forbidden: promised,
                 subject: "t-0".into(),
                 at_seconds: 1.5,
                 count: 2,
@@ -348,7 +341,7 @@ mod tests {
         assert_eq!(combined.warnings["billing may not repeat"], (24, 4));
         assert_eq!(Vec::from_iter(&combined.later_kafka_versions), ["4.3.1"]);
         assert_eq!(combined.withheld.lines(), ["keep.min_isr prevented 48 faults: 48 kill"]);
-        assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
+        assert_eq!(combined.failure_groups(&plan)[0].runs(), 32);
         assert_eq!(
             combined.violations["lost-write"],
             Tally { runs: 32, broken_guarantees: 32, first: (3, 0) }
