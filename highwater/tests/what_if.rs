@@ -95,7 +95,44 @@ fn an_invariant_is_kept() {
     let invariant = json!([{ "name": "first", "always": { "partition": "orders-0", "leader": 1 } }]);
     let printed =
         with(expects_leader(1), "invariants", invariant).highwater(&format!("run s.json {OTHER_LEADER}"));
-    printed.assert(3, &["\"first\" not broken broken", "VIOLATION an invariant is broken;"]);
+    printed.assert(3, &["\"first\" not broken broken", "PASS becomes VIOLATION: \"first\" is broken"]);
+}
+
+/// Kills one of three brokers at a time, which `keep` allows only while two replicas are enough.
+fn chaos_that_keeps_the_minimum() -> Value {
+    let chaos = json!({ "for": "30s", "faults": { "kill": 1 }, "keep": { "quorum": true, "min_isr": true } });
+    json!({
+        "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders", "replication_factor": 3, "config": { "min.insync.replicas": 2 } }],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "10/s" } } },
+        "steps": [{ "repeat": { "times": 2, "steps": [{ "wait": "2s" }, { "chaos": chaos }] } }],
+    })
+}
+
+#[test]
+fn chaos_repeats_its_faults_although_keep_would_now_forbid_them() {
+    let project = Project::with(&[("s.json", chaos_that_keeps_the_minimum())]);
+    let run = |options: &str| project.highwater(&format!("run s.json --seed 7 --json {options}")).json();
+    let original = run("");
+    assert!(original["schedule"].to_string().contains("broker-"), "{}", original["schedule"]);
+
+    let stricter = run("--what-if min.insync.replicas=3");
+    assert_eq!(stricter["schedule"], original["schedule"]);
+    let faults = &stricter["what_if"]["rows"][1];
+    assert_eq!(faults["name"], "faults applied");
+    assert_eq!(faults["what_if"], faults["original"]);
+
+    // A change that does not reach the cluster gives the same run, and a change of the step gives other faults.
+    assert_eq!(run("--what-if /limit=2h")["digest"], original["digest"]);
+    assert_ne!(run("--what-if /steps/0/repeat/steps/1/chaos/every=1s")["schedule"], original["schedule"]);
+}
+
+#[test]
+fn chaos_fails_if_the_node_of_a_fault_is_gone() {
+    let project = Project::with(&[("s.json", chaos_that_keeps_the_minimum())]);
+    project
+        .highwater("run s.json --seed 7 -q --what-if /cluster/brokers=[4,5,6]")
+        .assert(1, &["PASS becomes EXPECTATION NOT MET", "cannot repeat"]);
 }
 
 #[test]

@@ -3,14 +3,15 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use account::Verdict;
+use account::{RunReport, Verdict, WhatIfReport};
 use history::film::document::FilmMetadata;
 use scenario::text::quote_argument;
 use scenario::{Scenario, ScenarioFile};
+use search::what_if::WhatIf;
 use serde::Deserialize;
 use serde_json::Value;
 use sim::runner::handle::Handle;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Outcome, RunOptions};
 
 use crate::error::RequestError;
 use crate::{Platform, Simulator, codec};
@@ -27,6 +28,11 @@ pub struct RunRequest {
     /// Overrides in the format of `--set`.
     #[serde(default)]
     set: Vec<String>,
+    /// The arguments of `--what-if`. The film is that of the changed run, and has the comparison with the original.
+    #[serde(default)]
+    what_if: Vec<String>,
+    /// Another run with which to compare one that is no what-if, such as the run before an edit.
+    before: Option<Box<RunRequest>>,
     /// False if violations need no explanation, which takes additional runs.
     explain: Option<bool>,
     /// The name under which the run can be stopped.
@@ -37,6 +43,10 @@ pub struct RunRequest {
 impl RunRequest {
     fn name(&self) -> &str {
         self.name.as_deref().unwrap_or("scenario")
+    }
+
+    fn what_if(&self) -> WhatIf {
+        WhatIf { changes: self.what_if.clone() }
     }
 }
 
@@ -49,25 +59,75 @@ pub fn seed(value: &Value) -> Result<u64, RequestError> {
 impl Simulator {
     /// Returns the film of a run.
     pub(crate) fn run(&self, request: &RunRequest) -> Result<String, RequestError> {
-        let (seed, handle) = (seed(&request.seed)?, Arc::new(Handle::default()));
-        let (reproduce, stop) = (self.reproduce(request, seed), handle.clone());
-        let options = RunOptions { film: true, reproduce, handle: Some(handle), ..RunOptions::of_seed(seed) };
-        let _listed = self.work.begin(&request.page, move || stop.stop());
-        let file = self.parse(request.name(), &request.text)?;
-        let scenario = self.runnable(&file, request.variant.as_deref(), &request.set, seed)?;
-        let mut outcome = runner::run(&scenario, &options)?;
-        if outcome.report.verdict == Verdict::Interrupted {
-            return Err(RequestError::Stopped);
+        if request.before.is_some() && !request.what_if.is_empty() {
+            return Err(RequestError::plain("a what-if is compared with its original run only".to_owned()));
         }
+        let seed = seed(&request.seed)?;
+        let handle = Arc::new(Handle::default());
+        let stop = handle.clone();
+        let _listed = self.work.begin(&request.page, move || stop.stop());
+
+        let what_if = request.what_if();
+        let (scenario, original) = self.prepare(request, &handle)?;
+        let reproduce = self.reproduce(request, seed) + &what_if.arguments(&scenario);
+        let options = RunOptions { film: true, reproduce, ..stoppable(seed, &handle) };
+        let mut outcome = run_to_end(&scenario, &options)?;
+
+        let original = match &request.before {
+            Some(before) => self.report_of(before, &handle)?,
+            None => original,
+        };
+        let compared =
+            original.map(|it| search::comparison::side_by_side(&what_if, &scenario, &it, &outcome.report));
+        outcome.report.what_if = compared.map(WhatIfReport::Compared);
         if request.explain != Some(false) {
             search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted)?;
         }
+
         let film = outcome.film.take().expect("the options request a film");
-        let (program, text, set) = (&self.program, &request.text, &request.set);
-        Ok(story::film_to_json(
-            &film,
-            &FilmMetadata { program, scenario: &scenario, text, set, report: &outcome.report },
-        ))
+        let set = what_if.film_overrides(&[&request.set[..], &request.what_if].concat(), &outcome.report);
+        let metadata = FilmMetadata {
+            program: &self.program,
+            scenario: &scenario,
+            text: &request.text,
+            set: &set,
+            report: &outcome.report,
+        };
+        Ok(story::film_to_json(&film, &metadata))
+    }
+
+    /// Returns the scenario to run. For a what-if, it makes the original run first, and returns its report too.
+    fn prepare(
+        &self,
+        request: &RunRequest,
+        handle: &Arc<Handle>,
+    ) -> Result<(Scenario, Option<RunReport>), RequestError> {
+        let seed = seed(&request.seed)?;
+        let file = self.parse(request.name(), &request.text)?;
+        let scenario = self.runnable(&file, request.variant.as_deref(), &request.set, seed)?;
+        if request.what_if.is_empty() {
+            return Ok((scenario, None));
+        }
+
+        let original = run_to_end(&scenario, &stoppable(seed, handle))?.report;
+        let changed = request.what_if().scenario(&scenario, &original).map_err(|rendered| {
+            RequestError::plain(rendered.strip_prefix("error: ").unwrap_or(&rendered).to_owned())
+        })?;
+        self.check_platform(&changed, &file)?;
+        Ok((changed, Some(original)))
+    }
+
+    /// Returns `None` for a run that cannot be made here. The page may show its film all the same.
+    fn report_of(
+        &self,
+        request: &RunRequest,
+        handle: &Arc<Handle>,
+    ) -> Result<Option<RunReport>, RequestError> {
+        let scenario = match self.prepare(request, handle) {
+            Err(RequestError::Refused { .. }) => return Ok(None),
+            result => result?.0,
+        };
+        Ok(Some(run_to_end(&scenario, &stoppable(seed(&request.seed)?, handle))?.report))
     }
 
     pub(crate) fn parse(&self, name: &str, text: &str) -> Result<ScenarioFile, RequestError> {
@@ -85,18 +145,23 @@ impl Simulator {
     ) -> Result<Scenario, RequestError> {
         let scenario = file.with_overrides(variant, set).map_err(|e| RequestError::of_load(e, &file.text))?;
         let drawn = runner::drawn(&scenario, &RunOptions::of_seed(seed))?;
+        self.check_platform(&drawn, file)?;
+        Ok(drawn)
+    }
+
+    fn check_platform(&self, drawn: &Scenario, file: &ScenarioFile) -> Result<(), RequestError> {
         if let Err(refusal) = drawn.check_programs_allowed() {
             let remedy =
                 refusal.help("The page cannot run programs: use `highwater run` with --allow-programs.");
             return Err(RequestError::plain(format!("{refusal}\n{remedy}")));
         }
         if self.platform == Platform::Browser {
-            codec::check(&drawn, &file.text, &file.path)?;
+            codec::check(drawn, &file.text, &file.path)?;
         }
-        Ok(drawn)
+        Ok(())
     }
 
-    /// Returns the command that repeats the run.
+    /// Returns the command that repeats the run, or the original of a what-if.
     fn reproduce(&self, request: &RunRequest, seed: u64) -> String {
         let scenario = self.catalog.argument_for(request.name(), &request.text);
         let mut line = format!("highwater run {} --seed {seed}", quote_argument(&scenario));
@@ -107,5 +172,17 @@ impl Simulator {
             let _ = write!(line, " --set {}", quote_argument(&scenario::secrets::hide(change)));
         }
         line
+    }
+}
+
+fn stoppable(seed: u64, handle: &Arc<Handle>) -> RunOptions {
+    RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) }
+}
+
+fn run_to_end(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RequestError> {
+    let outcome = runner::run(scenario, options)?;
+    match outcome.report.verdict {
+        Verdict::Interrupted => Err(RequestError::Stopped),
+        _ => Ok(outcome),
     }
 }

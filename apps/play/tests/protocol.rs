@@ -241,3 +241,31 @@ fn bad_requests_are_refused() {
         assert!(response.starts_with("{\"refused\"") && response.contains(error), "{response}");
     }
 }
+
+#[test]
+fn a_film_has_the_comparison_with_the_original_or_with_the_run_before() {
+    let scenario = json!({
+        "cluster": { "brokers": 2 },
+        "topics": [{ "name": "orders", "assignment": [[1]] }],
+        "invariants": [{ "name": "first", "always": { "partition": "orders-0", "leader": 1 } }],
+        "steps": [{ "wait": "1s" }],
+    });
+    let run = |keys: Value| {
+        let mut request = json!({ "text": scenario.to_string(), "seed": "1" });
+        request.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+        call(&simulator(Platform::Native), Call::Run, &request).remove(0)
+    };
+    let change = "/topics/0/assignment=[[2]]";
+    let headline = "PASS becomes VIOLATION: \"first\" is broken";
+
+    let what_if = run(json!({ "what_if": [change] }));
+    assert_eq!(what_if["what_if"]["headline"], headline);
+    assert_eq!(what_if["what_if"]["original_digest"], run(json!({}))["digest"]);
+    assert!(what_if["reproduce"].as_str().unwrap().contains(" --what-if "));
+
+    let edited = run(json!({ "set": [change], "before": { "text": scenario.to_string(), "seed": "2" } }));
+    assert_eq!(edited["what_if"]["headline"], headline);
+
+    assert!(run(json!({ "before": { "text": "{", "seed": "1" } }))["what_if"].is_null());
+    assert!(run(json!({ "what_if": ["acks"] }))["refused"].is_object());
+}

@@ -12,9 +12,6 @@ use sim::runner::{self, Outcome, RunOptions};
 
 use super::{INTERRUPTED, USAGE, wait};
 
-/// Marks the scenario in a film as a what-if, so that what a page makes of it has the same rules.
-const MARK: &str = "/what_if=true";
-
 /// An exit code and its message.
 type Refusal = (u8, String);
 
@@ -56,7 +53,7 @@ impl WhatIfArgs {
         !self.without.is_empty() || self.other_latencies.is_some()
     }
 
-    fn changes(&self) -> WhatIf {
+    pub fn changes(&self) -> WhatIf {
         WhatIf { changes: self.what_if.clone() }
     }
 
@@ -67,13 +64,6 @@ impl WhatIfArgs {
     /// Returns the overrides that the changed run has after those of the original.
     pub fn overrides(&self) -> Vec<String> {
         self.what_if.clone()
-    }
-
-    /// Returns the overrides for a film. The mark sets all expectations aside, so a run that fails one does not get it.
-    pub fn marked(&self, overrides: &[String], report: &RunReport) -> Vec<String> {
-        let is_marked =
-            !self.what_if.is_empty() && report.verdict != Verdict::Expectation && !report.lacks_violation();
-        overrides.iter().cloned().chain(is_marked.then(|| MARK.to_owned())).collect()
     }
 
     /// Refuses the names of steps for a random seed, since a seed decides which steps chaos takes.

@@ -144,6 +144,8 @@ impl RunReport {
 pub struct ScheduledStep {
     /// Index of the generating `chaos` step in the file's list of steps.
     pub chaos: usize,
+    /// The number of `chaos` steps that had ended before, which tells the rounds of a `repeat` apart. It is in no JSON.
+    pub chaos_number: u32,
     /// Virtual seconds since the `chaos` step started; exact to the nanosecond.
     pub at_seconds: f64,
     pub step: serde_json::Value,

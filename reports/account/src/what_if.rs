@@ -22,8 +22,11 @@ pub enum WhatIfReport {
 pub struct SideBySide {
     /// The arguments of `--what-if`, without passwords. An experiment that only leaves out steps has none.
     pub changes: Vec<String>,
+    /// One sentence without a full stop: both verdicts, and the most important differences.
+    pub headline: String,
     pub original_verdict: crate::Verdict,
     pub original_digest: String,
+    /// The verdict, the invariants, the faults, the other violations, the counts and the outages, in this order.
     pub rows: Vec<ComparedRow>,
     /// The indexes of the steps that were set aside, and did not hold.
     pub unmet_steps: Vec<usize>,

@@ -1,4 +1,4 @@
-//! The key `what_if` of a run with `--what-if`.
+//! The key `what_if` of a run that is compared with another.
 
 use account::{ComparedRow, RunReport, WhatIfReport};
 use serde::Serialize;
@@ -6,6 +6,7 @@ use serde::Serialize;
 #[derive(Serialize)]
 pub(super) struct WhatIf<'a> {
     changes: &'a [String],
+    headline: &'a str,
     original_verdict: &'static str,
     original_digest: &'a str,
     rows: Vec<Row<'a>>,
@@ -21,8 +22,9 @@ struct Row<'a> {
 
 pub(super) fn of(report: &RunReport) -> Option<WhatIf<'_>> {
     let Some(WhatIfReport::Compared(both)) = &report.what_if else { return None };
-    (!both.changes.is_empty()).then(|| WhatIf {
+    Some(WhatIf {
         changes: &both.changes,
+        headline: &both.headline,
         original_verdict: both.original_verdict.name(),
         original_digest: &both.original_digest,
         rows: both.rows.iter().map(row).collect(),

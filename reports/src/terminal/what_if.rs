@@ -11,7 +11,7 @@ const MIN_NAME_WIDTH: usize = 16;
 /// The spaces between the three columns.
 const GAPS: usize = 4;
 
-/// Renders the table of both outcomes. Rows that differ are bold.
+/// Renders the headline and the table of both outcomes. Rows that differ are bold.
 pub(super) fn side_by_side(page: &mut Page, report: &RunReport) {
     let Some(WhatIfReport::Compared(both)) = &report.what_if else { return };
     let heading = ComparedRow { name: String::new(), original: "original".into(), what_if: "what if".into() };
@@ -24,6 +24,7 @@ pub(super) fn side_by_side(page: &mut Page, report: &RunReport) {
         widest(|row| &row.name).min(page.width.saturating_sub(left + right + GAPS)).max(MIN_NAME_WIDTH);
 
     page.end_paragraph();
+    wrapped(page, "", "  ", &plain::sanitize_line(&both.headline), BOLD);
     for ComparedRow { name, original, what_if } in rows() {
         let style = if original == what_if { Style::new() } else { BOLD };
         let name = plain::sanitize_line(name);

@@ -70,7 +70,7 @@ pub use format::swarm::Swarm;
 pub use format::value_templates::{ValueFileError, read_value_lines};
 pub use format::verbs::*;
 pub use format::violations::{DeclaredViolation, DeclaredViolations};
-pub use format::what_if::{ScenarioSource, SetAside};
+pub use format::what_if::{DrawnChaos, ScenarioSource, SetAside};
 pub use generated::allow_possible_harm;
 pub use recovery::MAX_ERRORS;
 pub use syntax::{nearest, read, schema, tree};

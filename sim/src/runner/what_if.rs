@@ -4,7 +4,7 @@
 //! question. Invariants, checkers and the recovery are judged as in any run.
 
 use account::{FinalCheck, RunReport};
-use scenario::{Duration, Step};
+use scenario::{DrawnChaos, Duration, Step};
 
 use super::experiment::{Ending, Experiment};
 use super::{RunFailure, ScenarioRunner};
@@ -21,6 +21,19 @@ impl ScenarioRunner {
         let verb = step.verb.kind();
         (verb.is_check() || verb.is_recovery())
             && aside.steps.as_ref().is_none_or(|met| met.contains_key(&self.path))
+    }
+
+    /// Returns what the current `chaos` step did in the original run, unless a change has rewritten that step.
+    pub(super) fn original_chaos(&self) -> Option<&DrawnChaos> {
+        let original = self.scenario.what_if.as_ref()?.chaos.as_ref()?.get(self.chaos_count as usize)?;
+        let current = &self.plan[..self.steps_executed()].last()?.step;
+        (original.step.verb == current.verb && original.step.placement == current.placement)
+            .then_some(original)
+    }
+
+    /// Returns true if a step says that other copies cover its loss of data, and `keep` has not just made sure of that.
+    pub(super) fn must_verify_cover(&self, step: &Step) -> bool {
+        step.covered && (!self.in_chaos || self.original_chaos().is_some())
     }
 
     /// Shortens the `within` of an expectation that may never come true, so that later faults keep about their times.

@@ -123,7 +123,8 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
         _ => {}
     }
 
-    film::write(args, scenario, &file.text, &args.what_if.marked(overrides, &outcome.report), &outcome)?;
+    let film_overrides = args.what_if.changes().film_overrides(overrides, &outcome.report);
+    film::write(args, scenario, &file.text, &film_overrides, &outcome)?;
     write_files(args, &run, &outcome)?;
     let exit_code = publish_report(args, &file.path, &output, &outcome.report, answer.as_ref());
     if !args.reports.json {

@@ -51,6 +51,7 @@ impl Film {
             verdict_text: report.verdict_separator().to_owned() + &report.verdict_text(),
             why: report.reason.clone(),
             proof: json["proof"].take(),
+            what_if: json["what_if"].take(),
             reproduce: report.reproduce.clone(),
             end: self.micros(self.end),
             processes: self.processes.iter().map(ToString::to_string).collect(),

@@ -44,6 +44,9 @@ pub struct Document {
     /// The proof for an unmet expectation or a cluster that did not recover, as in `run --json`.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub proof: Value,
+    /// The comparison with the original run, as in `run --json`.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub what_if: Value,
     #[serde(skip_deserializing)]
     pub reproduce: String,
     pub end: Micros,

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::syntax::schema::{Field, Schema, opt};
-use crate::{Duration, Scenario};
+use crate::{Duration, Scenario, Step};
 
 pub(crate) const KEY: Field = opt(
     "what_if",
@@ -14,8 +14,8 @@ pub(crate) const KEY: Field = opt(
      They do not fail the run, but invariants still do. Default: `false`.",
 );
 
-/// The expectations that describe the original run of a what-if, and so do not fail it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The expectations that describe the original run of a what-if, and so do not fail it, and the faults to repeat.
+#[derive(Clone, Debug, PartialEq)]
 pub struct SetAside {
     /// The path of each such step, with the longest time that it may wait. `None` stands for all steps, unhurried.
     pub steps: Option<BTreeMap<Vec<usize>, Duration>>,
@@ -25,11 +25,25 @@ pub struct SetAside {
     pub required_violations: bool,
     /// Whether a list in `finally.violations` tolerates other violations that Kafka allows.
     pub exact_violations: bool,
+    /// One for each `chaos` step that the original run has begun, in order. `None` if no original run is known.
+    pub chaos: Option<Vec<DrawnChaos>>,
+}
+
+/// A `chaos` step of the original run, and the steps that it executed there.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DrawnChaos {
+    pub step: Step,
+    pub schedule: Vec<account::ScheduledStep>,
 }
 
 impl SetAside {
-    pub const ALL: SetAside =
-        SetAside { steps: None, final_checks: None, required_violations: true, exact_violations: true };
+    pub const ALL: SetAside = SetAside {
+        steps: None,
+        final_checks: None,
+        required_violations: true,
+        exact_violations: true,
+        chaos: None,
+    };
 }
 
 /// The file, the variant and the overrides from which a scenario was built. `changes` are further overrides.

@@ -91,6 +91,14 @@ impl Extent {
         }
     }
 
+    pub fn length_only(self) -> Extent {
+        Extent { failed: 0, has_event: false, ..self }
+    }
+
+    pub fn is_longer_than(self, other: Extent) -> bool {
+        self.seconds > other.seconds || !self.has_ended
+    }
+
     pub fn is_gone(self) -> bool {
         self.seconds < NO_TIME && self.failed == 0 && !self.has_event
     }

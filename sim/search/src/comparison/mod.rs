@@ -1,10 +1,14 @@
 //! Puts the outcome of a what-if beside that of its original run.
 
 pub(crate) mod extent;
+mod headline;
 
 use account::outage::{self, MAX_SHOWN};
 use account::plain::thousands;
-use account::{ComparedRow, OutageKind, OutageReport, RunReport, SideBySide, ViolationReport};
+use account::{
+    ComparedRow, InvariantReport, InvariantStatus, OutageKind, OutageReport, RunReport, SideBySide,
+    ViolationReport, invariant_title,
+};
 use scenario::Scenario;
 
 use crate::what_if::WhatIf;
@@ -13,28 +17,58 @@ use extent::{Extent, remains};
 /// The most rows for violations, and for the outages of each run. The totals count the others.
 const MAX_ROWS: usize = 2 * MAX_SHOWN;
 
-/// The name of a row, and how to read its figure from a report.
-type Total = (&'static str, fn(&RunReport) -> u64);
+const BROKEN: &str = "broken";
 
-/// Each is shown unless it is 0 in both runs.
-const TOTALS: [Total; 7] = [
-    ("messages acknowledged", |run| run.counts().acknowledged),
-    ("messages lost", |run| run.counts().lost),
-    ("messages failed", |run| run.clients.values().map(|client| client.failed + client.indefinite).sum()),
-    ("messages missed by readers", |run| run.counts().missed),
-    ("messages processed again", |run| run.groups.values().map(|group| group.reprocessed).sum()),
-    ("faults applied", |run| run.scope.applied_faults),
-    ("outages", |run| run.outages.len() as u64),
+/// A count of both runs, such as that of "messages lost". It has a row unless it is 0 in both.
+struct Total {
+    noun: &'static str,
+    participle: &'static str,
+    of: fn(&RunReport) -> u64,
+}
+
+const FAULTS: Total = Total { noun: "fault", participle: "applied", of: |run| run.scope.applied_faults };
+const OUTAGES: Total = Total { noun: "outage", participle: "", of: |run| run.outages.len() as u64 };
+
+/// What went wrong with messages, the worst first.
+const HARM: [Total; 5] = [
+    Total::messages("lost", |run| run.counts().lost),
+    Total::messages("duplicated", |run| run.clients.values().map(|client| client.duplicated).sum()),
+    Total::messages("missed by readers", |run| run.counts().missed),
+    Total::messages("failed", |run| run.clients.values().map(|it| it.failed + it.indefinite).sum()),
+    Total::messages("processed again", |run| run.groups.values().map(|group| group.reprocessed).sum()),
 ];
 
-/// Compares two runs of one seed. `changed` is the report of `scenario`, and may be that of an experiment.
+const WORK: [Total; 2] = [
+    Total::messages("acknowledged", |run| run.counts().acknowledged),
+    Total::messages("received", |run| run.clients.values().map(|client| client.received).sum()),
+];
+
+impl Total {
+    const fn messages(participle: &'static str, of: fn(&RunReport) -> u64) -> Total {
+        Total { noun: "message", participle, of }
+    }
+
+    fn row(&self, original: &RunReport, changed: &RunReport) -> Option<ComparedRow> {
+        let before = (self.of)(original);
+        let after = (self.of)(changed);
+        (before + after > 0).then(|| ComparedRow {
+            name: format!("{}s {}", self.noun, self.participle).trim_end().to_owned(),
+            original: thousands(before),
+            what_if: thousands(after),
+        })
+    }
+}
+
+/// Compares two runs. `changed` is the report of `scenario`, and may be that of an experiment. Without changes, it may
+/// be any other run, such as that of an edited file.
 pub fn side_by_side(
     what_if: &WhatIf,
     scenario: &Scenario,
     original: &RunReport,
     changed: &RunReport,
 ) -> SideBySide {
-    assert_eq!(original.seed, changed.seed, "a what-if has the seed of its original");
+    let has_same_seed = original.seed == changed.seed;
+    assert!(has_same_seed || what_if.changes.is_empty(), "a what-if has the seed of its original");
     let row = |name: &str, cell: &dyn Fn(&RunReport) -> String| ComparedRow {
         name: name.to_owned(),
         original: cell(original),
@@ -42,12 +76,24 @@ pub fn side_by_side(
     };
 
     let mut rows = vec![row("verdict", &|run| run.verdict_label().to_owned())];
-    for (name, total) in TOTALS.into_iter().filter(|(_, total)| total(original) + total(changed) > 0) {
-        rows.push(row(name, &|run| thousands(total(run))));
+    for name in invariant_names(original, changed) {
+        let row = row(&invariant_title(name, 0), &|run| invariant_result(name, run).to_owned());
+        if row.original != row.what_if || row.original == BROKEN {
+            rows.push(row);
+        }
     }
-    rows.extend(outage_rows(original, changed));
+    rows.extend(FAULTS.row(original, changed));
     for found in distinct_violations(original, changed) {
-        rows.push(row(&found.title(), &|run| occurrences(found, run)));
+        rows.push(row(&found.title(), &|run| match occurrences(found, run) {
+            0 => "none".to_owned(),
+            count => thousands(count),
+        }));
+    }
+
+    rows.extend(WORK.iter().chain(&HARM).chain([&OUTAGES]).filter_map(|total| total.row(original, changed)));
+    // The outages of another seed have other times, and cannot be paired.
+    if has_same_seed {
+        rows.extend(outage_rows(original, changed));
     }
 
     let set_aside = changed.steps.iter().filter(|step| step.is_set_aside);
@@ -57,6 +103,7 @@ pub fn side_by_side(
 
     SideBySide {
         changes: what_if.shown(scenario),
+        headline: headline::of(original, changed),
         original_verdict: original.verdict,
         original_digest: original.digest.clone(),
         rows,
@@ -64,28 +111,42 @@ pub fn side_by_side(
     }
 }
 
+fn invariant_names<'a>(original: &'a RunReport, changed: &'a RunReport) -> Vec<&'a str> {
+    let is_new = |name: &&str| original.invariants.iter().all(|known| known.name != *name);
+    let added = changed.invariants.iter().map(|it| it.name.as_str()).filter(is_new);
+    original.invariants.iter().map(|it| it.name.as_str()).chain(added).collect()
+}
+
+/// Returns the words for a cell of the table, which can also follow "is".
+fn invariant_result(name: &str, run: &RunReport) -> &'static str {
+    match run.invariants.iter().find(|it| it.name == name).map(InvariantReport::status) {
+        Some(InvariantStatus::Held) => "not broken",
+        Some(InvariantStatus::Broken) => BROKEN,
+        Some(InvariantStatus::NeverMeasured) => "never measured",
+        Some(InvariantStatus::Undecided) => "undecided",
+        Some(InvariantStatus::Reached) => "reached",
+        Some(InvariantStatus::NotReached) => "not reached",
+        None => "not checked",
+    }
+}
+
 fn is_same(one: &ViolationReport, other: &ViolationReport) -> bool {
     one.name == other.name && one.subject == other.subject
 }
 
+/// Returns the violations of built-in checkers in either run.
 fn distinct_violations<'a>(original: &'a RunReport, changed: &'a RunReport) -> Vec<&'a ViolationReport> {
     let mut distinct: Vec<&ViolationReport> = Vec::new();
     for found in [original, changed].into_iter().flat_map(|run| run.violations.iter().take(MAX_ROWS)) {
-        if !distinct.iter().any(|known| is_same(known, found)) {
+        if found.invariant().is_none() && !distinct.iter().any(|known| is_same(known, found)) {
             distinct.push(found);
         }
     }
     distinct
 }
 
-fn occurrences(violation: &ViolationReport, run: &RunReport) -> String {
-    let count: u64 = run.violations.iter().filter(|it| is_same(it, violation)).map(|it| it.count).sum();
-    match (violation.invariant(), count) {
-        (Some(_), 0) => "not broken".to_owned(),
-        (Some(_), _) => "broken".to_owned(),
-        (None, 0) => "none".to_owned(),
-        (None, _) => thousands(count),
-    }
+fn occurrences(violation: &ViolationReport, run: &RunReport) -> u64 {
+    run.violations.iter().filter(|it| is_same(it, violation)).map(|it| it.count).sum()
 }
 
 /// Returns what has become of the original's outages, as the sentence of a remedy measures it, and then the new ones.

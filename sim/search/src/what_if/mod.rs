@@ -1,7 +1,7 @@
 //! "What if": the seed of a run again, with changes to its scenario.
 //!
-//! A change is an argument of `--what-if`. The trial of a remedy and the command line both get their scenario from
-//! [`WhatIf::scenario`], so the command that a remedy prints repeats its trial exactly.
+//! A change is an argument of `--what-if`. The trial of a remedy, the page and the command line all get their scenario
+//! from [`WhatIf::scenario`], so a printed command repeats its run exactly.
 
 mod edited_json;
 mod from_edit;
@@ -9,11 +9,14 @@ mod set_aside;
 
 use std::borrow::Cow;
 
-use account::RunReport;
+use account::{RunReport, Verdict};
 use scenario::text::quote_argument;
 use scenario::{Scenario, Step, Verb};
 
 pub(crate) use edited_json::node_keys;
+
+/// The change that sets all expectations aside.
+const MARK: &str = "/what_if=true";
 
 /// Changes to a scenario, each as `--set` takes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,13 +25,29 @@ pub struct WhatIf {
 }
 
 impl WhatIf {
-    /// Returns the changed scenario as the seed draws it, with the expectations set aside that `run` has met. `run` is
-    /// the report of `original`. An error is rendered for the user.
+    /// Returns the changed scenario as the seed draws it, with the expectations set aside that `run` has met, and with
+    /// the faults that its chaos has drawn. `run` is the report of `original`. An error is rendered for the user.
     pub fn scenario(&self, original: &Scenario, run: &RunReport) -> Result<Scenario, String> {
         let mut changed = self.apply(original, run.seed)?;
-        let aside = set_aside::of(original, run, &changed);
+        let aside = match self.is_marked() {
+            true => set_aside::everything(original, run, &changed),
+            false => set_aside::of(original, run, &changed),
+        };
         remove_narration(&mut changed.steps);
         Ok(Scenario { what_if: Some(aside), ..changed })
+    }
+
+    fn is_marked(&self) -> bool {
+        self.changes.iter().any(|change| change == MARK)
+    }
+
+    /// Returns the overrides for the film of the changed run, whose `overrides` end with the changes. They mark the
+    /// scenario as a what-if, so that an edited copy has the same rules. The mark sets all expectations aside, so a run
+    /// that fails one does not get it.
+    pub fn film_overrides(&self, overrides: &[String], changed: &RunReport) -> Vec<String> {
+        let has_failed = changed.verdict == Verdict::Expectation || changed.lacks_violation();
+        let needs_mark = !self.changes.is_empty() && !self.is_marked() && !has_failed;
+        overrides.iter().cloned().chain(needs_mark.then(|| MARK.to_owned())).collect()
     }
 
     /// Returns the changed scenario with all its expectations. This finds a mistake before anything has run.

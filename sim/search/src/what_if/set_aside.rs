@@ -1,14 +1,18 @@
-//! Finds the expectations that describe a run: those that it has checked and met, and that no change has rewritten.
+//! Finds the expectations that describe a run: those that it has checked and met, and that no change has rewritten. Also
+//! finds the faults that its `chaos` steps have drawn.
 
 use std::collections::BTreeMap;
 
 use account::{FinalCheck, RunReport, Verdict};
-use scenario::{Duration, Scenario, SetAside, Verb};
+use scenario::{DrawnChaos, Duration, Scenario, SetAside, Verb};
 use sim::runner::PlannedStep;
 
 /// How much longer than in the original run an expectation may wait. Any change shifts retries and heartbeats.
 const GRACE_SECONDS: f64 = 1.0;
 const UNHURRIED: Duration = Duration(u64::MAX);
+
+/// The path of each step that is set aside, with the longest time that it may wait.
+type Waits = BTreeMap<Vec<usize>, Duration>;
 
 /// `run` is the report of `original`.
 pub(super) fn of(original: &Scenario, run: &RunReport, changed: &Scenario) -> SetAside {
@@ -16,7 +20,7 @@ pub(super) fn of(original: &Scenario, run: &RunReport, changed: &Scenario) -> Se
     let met = original.what_if.clone().unwrap_or_else(|| met_by(original, run));
     let old = verbs_by_path(original);
 
-    let mut steps = met.steps.unwrap_or_else(|| old.keys().map(|path| (path.clone(), UNHURRIED)).collect());
+    let mut steps = met.steps.unwrap_or_else(|| with_all_steps(original, waits(original, run)));
     let mut checks = vec![FinalCheck::InterceptsFired, FinalCheck::BackgroundCommands];
     for (path, verb) in verbs_by_path(changed) {
         if old.get(&path).is_some_and(|old| expects_same(old, &verb)) {
@@ -43,15 +47,44 @@ pub(super) fn of(original: &Scenario, run: &RunReport, changed: &Scenario) -> Se
         final_checks: Some(checks),
         required_violations: met.required_violations && has_same_violations,
         exact_violations: met.exact_violations && has_same_violations,
+        chaos: met.chaos.or_else(|| Some(drawn_chaos(original, run))),
     }
 }
 
-fn met_by(scenario: &Scenario, run: &RunReport) -> SetAside {
-    let mut steps: BTreeMap<Vec<usize>, Duration> = BTreeMap::new();
+/// Like [`of`], but also sets aside what the original has not met, and what a change has rewritten.
+pub(super) fn everything(original: &Scenario, run: &RunReport, changed: &Scenario) -> SetAside {
+    let SetAside { steps, chaos, .. } = of(original, run, changed);
+    SetAside { steps: Some(with_all_steps(changed, steps.unwrap_or_default())), chaos, ..SetAside::ALL }
+}
+
+fn with_all_steps(scenario: &Scenario, mut waits: Waits) -> Waits {
+    for planned in PlannedStep::expand(&scenario.steps) {
+        waits.entry(planned.path).or_insert(UNHURRIED);
+    }
+    waits
+}
+
+fn drawn_chaos(scenario: &Scenario, run: &RunReport) -> Vec<DrawnChaos> {
+    let planned = PlannedStep::expand(&scenario.steps).into_iter().zip(&run.steps);
+    let begun =
+        planned.filter(|(it, report)| matches!(it.step.verb, Verb::Chaos(_)) && report.held.is_some());
+
+    let mut all = Vec::new();
+    for (number, (planned, _)) in (0..).zip(begun) {
+        let schedule = run.schedule.iter().filter(|it| it.chaos_number == number).cloned().collect();
+        all.push(DrawnChaos { step: planned.step, schedule });
+    }
+    all
+}
+
+/// Returns the steps that did not fail the run.
+fn waits(scenario: &Scenario, run: &RunReport) -> Waits {
+    let mut steps = Waits::new();
     let mut started_at = 0.0;
     for (position, planned) in PlannedStep::expand(&scenario.steps).into_iter().enumerate() {
         // A step in a `repeat` is met only if it has held in every round. No step runs after one that has failed.
-        let Some(step) = run.steps.get(position).filter(|step| step.held == Some(true)) else {
+        let Some(step) = run.steps.get(position).filter(|step| step.held == Some(true) || step.is_set_aside)
+        else {
             steps.remove(&planned.path);
             continue;
         };
@@ -60,15 +93,19 @@ fn met_by(scenario: &Scenario, run: &RunReport) -> SetAside {
         *longest = wait.max(*longest);
         started_at = step.at_seconds;
     }
+    steps
+}
 
+fn met_by(scenario: &Scenario, run: &RunReport) -> SetAside {
     let has_passed = run.verdict == Verdict::Pass;
     let mut required = scenario.finally.violations.has.iter();
     let has_required = !run.lacks_violation() && required.all(|it| run.has_violation(&it.name));
     SetAside {
-        steps: Some(steps),
+        steps: Some(waits(scenario, run)),
         final_checks: Some(run.unsettled.met_final_checks.clone()),
         required_violations: has_passed || has_required,
         exact_violations: has_passed,
+        chaos: None,
     }
 }
 

@@ -155,7 +155,7 @@ impl ScenarioRunner {
         if let Some(simulation) = env.simulator() {
             self.observer.outages.history.update_disk_faults(simulation.world());
         }
-        if step.covered && !self.in_chaos {
+        if self.must_verify_cover(step) {
             self.for_each_cluster(|runner| runner.observer.checkers.covered(false));
         }
         Ok(())
@@ -332,7 +332,7 @@ impl ScenarioRunner {
             let nodes = self.scenario.cluster_by_id(id).nodes.iter();
             let ids: SortedSet<i32> =
                 nodes.filter(|node| names.contains(&node.name)).map(|node| node.id).collect();
-            if step.covered && !self.in_chaos {
+            if self.must_verify_cover(step) {
                 let world = simulator(env, Capability::CoveredLoss)?.world();
                 self.in_cluster(id, |runner| {
                     let covered = chaos::keep::covers(runner, world, &ids);

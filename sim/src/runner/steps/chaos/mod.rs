@@ -11,17 +11,19 @@
 //! - Faults are ordinary scenario steps. The [`ScenarioRunner`] executes them like any other, and they appear
 //!   in the timeline and in the [`schedule`]. A scenario with these steps in place of `chaos` gives the same
 //!   run.
+//! - A what-if draws nothing, but repeats the schedule of its original run.
 
 mod admin;
 pub mod draw;
 pub mod keep;
 pub mod plan;
+mod repeat;
 mod requests;
 pub mod schedule;
 
 use account::withheld::KeepRule;
 use account::{StepReport, Tone};
-use scenario::{BOOTSTRAP_SERVERS, Chaos, ChaosKind, ClusterId, Step, Verb, parse_step};
+use scenario::{BOOTSTRAP_SERVERS, Chaos, ChaosKind, ClusterId, Keep, Step, Verb, parse_step};
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
@@ -128,8 +130,11 @@ pub async fn play(
     let only = step.placement.as_ref().map(|placement| placement.cluster);
     let clusters: Vec<ClusterId> =
         runner.cluster_ids().filter(|id| only.is_none_or(|only| only == *id)).collect();
+    // Repeated faults were chosen for other settings, so they promise nothing.
+    let original = runner.original_chaos().cloned();
+    let keep = if original.is_some() { Keep::default() } else { chaos.keep };
     let monitor = |id: &ClusterId| {
-        runner.in_cluster(*id, |runner| MinIsrMonitor::new(runner, sim.world(), chaos.keep.min_isr))
+        runner.in_cluster(*id, |runner| MinIsrMonitor::new(runner, sim.world(), keep.min_isr))
     };
     let monitors = clusters.iter().map(monitor).collect();
     let nodes =
@@ -153,9 +158,12 @@ pub async fn play(
     };
     runner.in_chaos = true;
     for id in &nemesis.clusters {
-        runner.observer.checkers_of_mut(*id).covered(chaos.keep.min_isr && chaos.keep.quorum);
+        runner.observer.checkers_of_mut(*id).covered(keep.min_isr && keep.quorum);
     }
-    let result = nemesis.run(runner, sim).await;
+    let result = match original {
+        Some(original) => nemesis.repeat(runner, sim, original.schedule).await,
+        None => nemesis.run(runner, sim).await,
+    };
     runner.leave_chaos();
     runner.step_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
     result
@@ -474,7 +482,12 @@ impl Nemesis<'_> {
             _ => {}
         }
         let at = sim.world().now().since(self.started_at);
-        runner.schedule.push(Scheduled { chaos: self.step.index, at, step: json });
+        runner.schedule.push(Scheduled {
+            chaos: self.step.index,
+            chaos_number: runner.chaos_count,
+            at,
+            step: json,
+        });
         runner.execute(sim, &step, &mut StepReport::default()).await
     }
 

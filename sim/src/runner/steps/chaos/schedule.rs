@@ -22,6 +22,8 @@ pub enum ScheduleError {
 pub struct Scheduled {
     /// Index of the `chaos` step in the scenario's `steps`.
     pub chaos: usize,
+    /// The number of `chaos` steps that had ended before.
+    pub chaos_number: u32,
     /// Time since the start of the chaos step.
     pub at: Nanos,
     /// The step in scenario JSON.
@@ -30,7 +32,12 @@ pub struct Scheduled {
 
 impl Scheduled {
     pub fn report(&self) -> ScheduledStep {
-        ScheduledStep { chaos: self.chaos, at_seconds: self.at.0 as f64 / 1e9, step: self.step.clone() }
+        ScheduledStep {
+            chaos: self.chaos,
+            chaos_number: self.chaos_number,
+            at_seconds: self.at.0 as f64 / 1e9,
+            step: self.step.clone(),
+        }
     }
 }
 
