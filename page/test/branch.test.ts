@@ -106,6 +106,17 @@ test("a branch continues past a failed expectation", () => {
   ]);
 });
 
+test("a branch keeps the time that a what-if has given to an unmet expectation", () => {
+  const steps = [{ expect: { node: "shop" }, within: "1m" }, { wait: "3s" }];
+  const executed = [
+    { verb: "expect", from: 0, to: 2e6, held: false, targets: [] },
+    { verb: "wait", from: 2e6, to: 5e6, held: true, targets: [] },
+  ];
+  const run = { ...buildRun(), steps: executed, lab: { ...buildRun().lab, text: JSON.stringify({ steps }) } };
+  const { scenario } = createBranch(run, 2e6, { words: "broker-2 dies", step: { kill: "broker-2" } });
+  assert.deepEqual(scenario.steps[0], { wait: "2s" });
+});
+
 test("a process that is being stopped can only be restarted", () => {
   const events = [
     { at: 5e6, kind: "process", who: "broker-2", event: "stopping" },

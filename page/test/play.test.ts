@@ -4,58 +4,78 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { decodeBase85 } from "../src/film/embedded.ts";
 import { readFilmText } from "../src/film/read.ts";
+import { readSavedRun, writeSavedRun } from "../src/lesson/homework.ts";
 import { SessionConnection, SessionError } from "../src/play/connection.ts";
 import type { Run } from "../src/run/run.ts";
 import { STOPPED } from "../src/runner/runner.ts";
-import { scenarioUntil, whatIfLabels } from "../src/scenario/branch.ts";
-import { describeDifference, labelOf } from "../src/scenario/comparison.ts";
+import { scenarioUntil } from "../src/scenario/branch.ts";
+import { branchRequest, describeChanges, labelOf, requestOf, withChanges } from "../src/scenario/changes.ts";
 import { firstDifference } from "../src/scenario/difference.ts";
-import type { Scenario } from "../src/scenario/scenario.ts";
-import { switchesOf, withSwitch } from "../src/scenario/switches.ts";
+import { type Scenario, scenarioOf } from "../src/scenario/scenario.ts";
+import { switchChanges, switchesOf } from "../src/scenario/switches.ts";
 
 const loadRun = (lab: string) => readFilmText(gunzipSync(readFileSync(`test/films/${lab}.film.json.gz`)).toString());
-const [killed, unclean, torn] = ["kill-broker-1", "unclean-election", "transaction-torn"].map(loadRun);
+const [killed, torn] = ["kill-broker-1", "transaction-torn"].map(loadRun);
 
-const withScenario = (run: Run, scenario: object): Run => ({
+const ACKS = "/clients/shop/producer/config/acks";
+/** Returns a run as the simulator describes one with these changes. */
+const changed = (run: Run, changes: string[]): Run => ({
   ...run,
-  lab: { ...run.lab, text: JSON.stringify(scenario) },
+  lab: { ...run.lab, settings: [...run.lab.settings, ...changes, "/what_if=true"] },
+  film: { ...run.film, what_if: { changes, headline: "", original_digest: run.digest, rows: [] } },
+  reproduce: `${run.reproduce}${changes.map((change) => ` --what-if ${change}`).join("")}`,
 });
 const values = (scenario: Scenario) => switchesOf(scenario).map(({ value }) => value);
 const verbs = ({ steps }: Scenario) => steps.map((step) => Object.entries(step)[0].join(" "));
 
-test("a switch keeps the faults and their times, and drops the expectations", () => {
-  const scenario = withSwitch(killed, "acks", "1");
-  assert.deepEqual(values(scenario), ["1", "2", "false", "false", "read_uncommitted"]);
-  assert.deepEqual(verbs(scenario).slice(0, 3), ["wait 1us", "wait 10009576us", "kill broker-1"]);
-  assert.deepEqual(
-    verbs(scenario).filter((verb) => !verb.startsWith("wait")),
-    ["kill broker-1", "start broker-1", "stop shop"],
-  );
-  assert.equal(labelOf(withScenario(killed, scenario), killed), "acks=1, enable.idempotence=false");
+test("a switch is a change for the simulator, which replaces an earlier one of the same setting", () => {
+  const changes = switchChanges(scenarioOf(killed.lab), "acks", "1");
+  assert.deepEqual(changes, [`${ACKS}=1`]);
+
+  const once = changed(killed, changes);
+  assert.deepEqual(values(scenarioOf(once.lab)), ["1", "2", "false", "false", "read_uncommitted"]);
+  assert.deepEqual(describeChanges(once), ["acks=1"]);
+  assert.equal(labelOf(once, killed), "acks=1, enable.idempotence=false");
+  assert.deepEqual(withChanges(once, [`${ACKS}=0`]), { ...requestOf(killed), what_if: [`${ACKS}=0`] });
 });
 
-test("a switch starts the clients that the lab starts later, and sets clients that differed alike", () => {
-  assert.equal(switchesOf(withSwitch(torn, "acks", "1")).at(-1)?.value, null);
-  const scenario = withSwitch(torn, "isolation.level", "read_committed");
-  assert.equal(values(scenario).at(-1), "read_committed");
-  assert.deepEqual(
-    verbs(scenario).filter((verb) => verb.includes("copier")),
-    ["start copier", "kill copier", "start copier"],
-  );
+test("a switch sets clients that differed alike", () => {
+  const scenario = scenarioOf(torn.lab);
+  assert.equal(values(scenario).at(-1), null);
+  const alike = changed(torn, switchChanges(scenario, "isolation.level", "read_committed"));
+  assert.equal(values(scenarioOf(alike.lab)).at(-1), "read_committed");
 });
 
-test("a switch names the settings that must change with it, and replaces earlier ones of the same setting", () => {
-  const lab = (config: object) => withScenario(killed, { clients: { shop: { producer: { config } } }, steps: [] });
-  const marks = (run: Run, key: string, value: string) => whatIfLabels(withSwitch(run, key, value));
-  assert.deepEqual(marks(lab({ "enable.idempotence": true }), "acks", "0"), ["acks=0", "enable.idempotence=false"]);
-  assert.deepEqual(marks(lab({ acks: 1, retries: 0 }), "enable.idempotence", "true"), [
+test("a switch includes the settings that must change with it", () => {
+  const changes = (config: object, key: string, value: string) =>
+    switchChanges({ clients: { shop: { producer: { config } } }, steps: [] } as Scenario, key, value).map((change) =>
+      change.split("/").at(-1),
+    );
+  assert.deepEqual(changes({ "enable.idempotence": true }, "acks", "0"), ["acks=0", "enable.idempotence=false"]);
+  assert.deepEqual(changes({ acks: 1, retries: 0 }, "enable.idempotence", "true"), [
     "enable.idempotence=true",
     "acks=all",
     "retries=2147483647",
   ]);
-  const once = withScenario(killed, withSwitch(killed, "acks", "0"));
-  assert.deepEqual(marks(once, "acks", "1"), ["acks=1"]);
-  assert.deepEqual(marks(once, "min.insync.replicas", "3"), ["acks=0", "min.insync.replicas=3"]);
+});
+
+test("a branch with chaos is a what-if, and keeps the earlier changes", () => {
+  const once = changed(killed, [`${ACKS}=1`]);
+  const branch = { steps: [{ chaos: { for: "1s" } }], finally: {}, what_if: true };
+  assert.deepEqual(branchRequest(once, branch).what_if, [
+    `${ACKS}=1`,
+    '/steps=[{"chaos":{"for":"1s"}}]',
+    "/finally={}",
+    "/what_if=true",
+  ]);
+  assert.equal(branchRequest(once, { ...branch, steps: [] }).what_if, undefined);
+});
+
+test("a saved what-if is the original scenario with its options", () => {
+  const { file, text } = writeSavedRun(changed(killed, [`${ACKS}=1`]));
+  assert.ok(text.startsWith(`// highwater run ${file} --seed 7 --what-if ${ACKS}=1\n`));
+  assert.ok(text.endsWith(killed.lab.text));
+  assert.deepEqual(readSavedRun(file, text).options, { variant: undefined, set: [], what_if: [`${ACKS}=1`] });
 });
 
 test("topics inherit the value of their own cluster", () => {
@@ -80,13 +100,6 @@ test("two runs part where a message waits longer, although their timelines are t
   };
   assert.equal(firstDifference(killed, slower), answered[500]);
   assert.equal(firstDifference(killed, killed), null);
-});
-
-test("the sentence on two runs names the weightiest differences with both values", () => {
-  assert.match(describeDifference(killed, unclean), /^Now 378 acknowledged messages are lost \(before: none\), and /);
-  assert.match(describeDifference(torn, killed), /^Now no aborted message is read \(before: 19\), and /);
-  assert.match(describeDifference(killed, killed), /about the same/);
-  assert.equal(describeDifference(killed, { ...killed, verdict: "liveness", why: "no end" }), "This run fails: no end");
 });
 
 test("a session that is gone is rebuilt from its inputs, without one that was stopped", async () => {

@@ -125,7 +125,9 @@ test("acks=all is one click: two runs stand side by side, with a sentence on the
   await showTab(page, "What if");
   const acks = page.getByRole("group", { name: "acks", exact: true });
   await acks.getByRole("button", { name: "all" }).press("Enter");
-  await page.getByText(/^Now no acknowledged message is lost \(before: 500\)/).waitFor();
+  await page.getByText(/^PASS in both runs: 0 messages lost instead of 500/).waitFor();
+  const rows = await page.getByRole("table", { name: "Comparison" }).getByRole("row").allInnerTexts();
+  assert.match(rows[1], /^verdict\s+PASS\s+PASS$/);
   // acks=all also turns idempotence on, so the first message waits for a producer id.
   await button(page, /^They part at 0\.01\d s$/).waitFor();
   await page.getByRole("region", { name: "The run before" }).getByText("Before: acks=1").waitFor();
@@ -135,6 +137,14 @@ test("acks=all is one click: two runs stand side by side, with a sentence on the
   await assertFits(page);
   await assertSavedRunRepeats(page);
 
+  // The address has the change, so a reload gives both runs again.
+  const changed = await digest(page);
+  await page.waitForFunction(() => location.hash.includes("what_if="));
+  await page.reload();
+  await page.getByRole("region", { name: "The run before" }).waitFor();
+  assert.equal(await digest(page), changed);
+
+  await showTab(page, "What if");
   await acks.getByRole("button", { name: "1" }).press("Enter");
   assert.equal(await digest(page), original);
   await button(page, "acks-all").press("Enter");
@@ -143,5 +153,37 @@ test("acks=all is one click: two runs stand side by side, with a sentence on the
     await page.locator(".reproduce").innerText(),
     /^highwater run acks-1-loses --seed 7 --variant acks-all$/,
   );
+  assert.deepEqual(problems, []);
+});
+
+test("a switch and an added fault keep the faults of chaos, and a broken invariant comes first", async () => {
+  const scenario = {
+    cluster: { brokers: 3 },
+    topics: [{ name: "orders", replication_factor: 3, config: { "min.insync.replicas": 2 } }],
+    clients: { shop: { producer: { topic: "orders", rate: "10/s" } } },
+    invariants: [{ name: "shop waits briefly", always: { client: "shop", longest_outage: { at_most: "12s" } } }],
+    steps: [{ wait: "2s" }, { chaos: { for: "60s", faults: { kill: 1 }, keep: { quorum: true, min_isr: true } } }],
+  };
+  const { page, problems } = await openSimulator(browser);
+  await showTab(page, "Scenario");
+  const file = { name: "chaos.json", mimeType: "application/json", buffer: Buffer.from(JSON.stringify(scenario)) };
+  await page
+    .getByLabel(/^Open a saved run/)
+    .first()
+    .setInputFiles(file);
+  await page.getByText(/^highwater run chaos/).waitFor();
+
+  await showTab(page, "What if");
+  const faults = page.getByRole("row", { name: /^faults applied/ }).getByRole("cell");
+  await page.getByRole("group", { name: "min.insync.replicas" }).getByRole("button", { name: "3" }).press("Enter");
+  await page.getByText(/^PASS becomes VIOLATION: "shop waits briefly" is broken/).waitFor();
+  const [before, now] = await faults.allInnerTexts();
+  assert.equal(now, before);
+
+  await page.getByRole("region", { name: "What if" }).getByRole("button", { name: "shop" }).press("Enter");
+  await button(page, "dies").press("Enter");
+  await page.getByText("What if shop dies, and min.insync.replicas=3?").waitFor();
+  assert.deepEqual(await faults.allInnerTexts(), [before, String(Number(before) + 1)]);
+  await assertFits(page);
   assert.deepEqual(problems, []);
 });

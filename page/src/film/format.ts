@@ -81,6 +81,13 @@ export interface Film extends FilmDetails, FilmMechanism {
   readonly findings?: readonly FilmFinding[];
   readonly why?: string | null;
   readonly results?: Results;
+  /** The comparison with the original run, or with the run before an edit. */
+  readonly what_if?: {
+    readonly changes: readonly string[];
+    readonly headline: string;
+    readonly original_digest: string;
+    readonly rows: readonly { readonly name: string; readonly original: string; readonly what_if: string }[];
+  };
   readonly reproduce: string;
   readonly end: number;
   readonly processes: readonly string[];

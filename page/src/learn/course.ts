@@ -101,7 +101,7 @@ export function knownRun(wanted: Wanted): Run | undefined {
 
 /** Returns the embedded run that a link names. */
 export function linkedRun(link: URLSearchParams): Run | undefined {
-  if (link.has("text") || link.has("set")) return undefined;
+  if (["text", "set", "what_if"].some((name) => link.has(name))) return undefined;
   return [...runs.values()].find(
     ({ lab }) =>
       lab.name === link.get("lab") &&

@@ -7,6 +7,8 @@ import { fnv1a } from "../hash.ts";
 import { handInFile } from "../play/marks.ts";
 import { kafkaOption } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
+import type { Request } from "../runner/runner.ts";
+import { changesOf, requestOf } from "../scenario/changes.ts";
 import { formatScenario } from "../scenario/format.ts";
 import { scenarioOf } from "../scenario/scenario.ts";
 
@@ -24,6 +26,8 @@ export interface SavedRun {
   readonly isKafka: boolean;
   /** Null for a plain scenario file without a header. */
   readonly digest: string | null;
+  /** Those of a what-if, whose file is the original scenario. */
+  readonly options: Pick<Request, "variant" | "set" | "what_if">;
 }
 
 const NO_ANSWER = "no answer";
@@ -34,18 +38,21 @@ const oneLine = (text: string) => text.replace(/\s+/g, " ").trim();
 
 /** Returns the command line that runs the file which `writeSavedRun` makes. */
 export function commandToRepeat(run: Run): string {
+  if (changesOf(run).length > 0) return `highwater run ${fileName(run)}${/ --seed .*/s.exec(run.reproduce)?.[0] ?? ""}`;
   return `highwater run ${fileName(run)} --seed ${run.lab.seed}${kafkaOption(run)}`;
 }
 
 export function writeSavedRun(run: Run): { readonly file: string; readonly text: string } {
   const { text, settings, variant } = run.lab;
-  const header = [commandToRepeat(run), `digest ${run.digest}`];
-  // Settings and variants of the command line become part of the file.
-  const scenarioText = settings.length === 0 && variant === null ? text : formatScenario(scenarioOf(run.lab));
-  return {
-    file: fileName(run),
-    text: `${header.map((line) => `// ${oneLine(line)}\n`).join("")}${stripHeader(scenarioText)}`,
-  };
+  const header = [commandToRepeat(run), `digest ${run.digest}`].map(oneLine);
+  // A what-if takes its waits and faults from the original run, so no file alone can repeat it.
+  const isWhatIf = changesOf(run).length > 0;
+  if (isWhatIf) header.push(`options: ${JSON.stringify(requestOf(run), ["variant", "set", "what_if"])}`);
+
+  // Otherwise, settings and variants of the command line become part of the file.
+  const isPlain = settings.length === 0 && variant === null;
+  const scenarioText = isPlain || isWhatIf ? text : formatScenario(scenarioOf(run.lab));
+  return { file: fileName(run), text: `${header.map((line) => `// ${line}\n`).join("")}${stripHeader(scenarioText)}` };
 }
 
 /** Reads a saved run, or any scenario file. Students rename files, so the lab's name in the header comes first. */
@@ -59,12 +66,23 @@ export function readSavedRun(file: string, text: string): SavedRun {
     seed: /--seed (\d+)/.exec(header)?.[1] ?? "7",
     isKafka: /^\/\/ highwater run .* --kafka(-home)? /.test(header),
     digest: /^\/\/ digest (b3[0-9a-f]+)\s*$/m.exec(header)?.[1] ?? null,
+    options: readOptions(header),
   };
+}
+
+/** Without its options, a damaged file gives the original run, and the page says that the digest differs. */
+function readOptions(header: string): SavedRun["options"] {
+  try {
+    const { variant, set = [], what_if } = JSON.parse(/^\/\/ options: (.*)/m.exec(header)?.[1] ?? "{}");
+    return { variant, set, what_if };
+  } catch {
+    return { set: [] };
+  }
 }
 
 /** Removes an existing header, so that a file saved twice has only one. Earlier releases put guesses there too. */
 function stripHeader(text: string): string {
-  return text.replace(/^\/\/ highwater run [^\n]*\n\/\/ digest [^\n]*\n(\/\/ (answer|student): [^\n]*\n)*/, "");
+  return text.replace(/^\/\/ highwater run [^\n]*\n\/\/ digest [^\n]*\n(\/\/ (options|answer|student): [^\n]*\n)*/, "");
 }
 
 /** Returns the hand-in with the guesses of a quiz. */

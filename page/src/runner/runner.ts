@@ -9,6 +9,10 @@ export interface Request {
   readonly variant?: string;
   /** Overrides, as `--set` takes them. */
   readonly set: readonly string[];
+  /** Changes, as `--what-if` takes them. The film is that of the changed run, and has the comparison. */
+  readonly what_if?: readonly string[];
+  /** Another run with which the simulator compares one that is no what-if. */
+  readonly before?: Request;
 }
 
 /** Reason for rejecting a scenario. Line and column are 1-based, and absent if the error has no location. */

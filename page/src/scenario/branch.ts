@@ -1,5 +1,6 @@
 /**
- * Builds what-if scenarios: a run's scenario with a different action from some time on.
+ * Builds a branch: a run's scenario with a different action from some time on. The page does this itself, because a
+ * page without the simulator saves a branch as a file.
  *
  * Until then, the new run equals the old one. Afterwards, the lab's actions repeat at their original times, so every
  * difference is caused by the change. Later expectations would end at other times, so they become waits.
@@ -82,31 +83,11 @@ export function createBranch(
   return { scenario: asWhatIf({ ...scenario, steps }), at: when };
 }
 
-/**
- * Returns a run's scenario without its expectations: the same actions hit the same processes at the same times,
- * whatever the settings are. `marks` describe the changes, as text that follows "what if".
- */
-export function createReplay(run: Run, marks: readonly string[]): Scenario {
-  const scenario = scenarioOf(run.lab);
-  const timedSteps = timedStepsOf(run, scenario);
-  const all = [...timedSteps, ...unreachedSteps(run, scenario, timedSteps.at(-1)?.to ?? 0)];
-  // A process runs from the start, unless the first step that concerns it starts it.
-  const statuses = new Map<string, ProcessStatus>();
-  for (const { verb, targets } of all.filter(({ verb }) => verb in RESULTING_STATUS).reverse()) {
-    for (const name of targets) statuses.set(name, verb === "start" ? "stopped" : "runs");
-  }
-  const steps = [
-    ...marks.map((words) => ({ wait: "1us", label: `${WHAT_IF_PREFIX}${words}` })),
-    ...padAndMergeWaits(replaySteps(statuses, { words: "" }, undefined, all), 0),
-  ];
-  return asWhatIf({ ...scenario, steps });
-}
-
 /** Returns the scenario that does what a run did until `at`, or until the end of the step that cannot be cut there. */
 export function scenarioUntil(run: Run, at: Micros): Scenario {
   const { finally: _, invariants: __, ...scenario } = scenarioOf(run.lab);
   const timedSteps = timedStepsOf(run, scenario);
-  let next = timedSteps.findIndex(({ to, held }) => to > at || !held);
+  let next = timedSteps.findIndex(({ verb, to, held }) => to > at || (!held && verb !== "expect"));
   if (next < 0) next = timedSteps.length;
   const running = timedSteps[next];
   const rest: Step[] = [];
@@ -160,10 +141,14 @@ export function whatIfLabels({ steps }: Scenario): string[] {
 
 /** Returns the scenario's steps before `next`. An unfinished `repeat` is expanded to its executed steps. */
 function stepsBefore({ steps }: Scenario, timedSteps: readonly TimedStep[], next: number): Step[] {
-  const open = timedSteps[next]?.index === timedSteps[next - 1]?.index ? timedSteps[next]?.index : undefined;
-  const completed = new Set(timedSteps.slice(0, next).flatMap(({ index }) => (index === open ? [] : [index])));
-  const executed = timedSteps.slice(0, next).filter(({ index }) => index === open);
-  return [...[...completed].map((index) => steps[index]), ...executed.map(({ step }) => step)];
+  // A what-if has given up on such an expectation sooner than its `within` says.
+  const isUnmet = ({ verb, held, from, to }: TimedStep) => verb === "expect" && !held && from < to;
+  const past = timedSteps.slice(0, next);
+  return [...new Set(past.map(({ index }) => index))].flatMap((index) => {
+    const executed = past.filter((timed) => timed.index === index);
+    if (index !== timedSteps[next]?.index && !executed.some(isUnmet)) return [steps[index]];
+    return executed.map((timed) => (isUnmet(timed) ? waitStep(timed.to - timed.from) : timed.step));
+  });
 }
 
 /** Returns each process's status after the given steps, ignoring later steps at the same instant. */

@@ -1,8 +1,6 @@
 /** The five settings that a class asks about most. Each is switched for all clients or topics that have it. */
 
-import type { Run } from "../run/run.ts";
-import { createReplay, whatIfLabels } from "./branch.ts";
-import { isJsonObject, type Json, type JsonObject, type Scenario, scenarioOf } from "./scenario.ts";
+import { isJsonObject, type Json, type JsonObject, type Scenario } from "./scenario.ts";
 
 export interface Switch {
   readonly key: string;
@@ -71,61 +69,49 @@ const SETTINGS: readonly Setting[] = [
 /** Returns the switches that apply to a scenario, with their values at its start. */
 export function switchesOf(scenario: Scenario): Switch[] {
   return SETTINGS.flatMap(({ key, of, values, read }) => {
-    const found = new Set<string>();
-    mapConfigs(scenario, of, (own, inherited) => {
-      found.add(read({ ...inherited, ...own }));
-      return own;
-    });
+    const found = new Set(configsOf(scenario, of).map(({ config }) => read(config)));
     if (found.size === 0) return [];
     return [{ key, values: [...new Set([...values, ...found])], value: found.size === 1 ? [...found][0] : null }];
   });
 }
 
-/** Returns the scenario that repeats the actions of a run with another value of a setting. */
-export function withSwitch(run: Run, key: string, value: string): Scenario {
-  const { of, implies } = SETTINGS.find((setting) => setting.key === key) ?? SETTINGS[0];
-  const before = scenarioOf(run.lab);
-  const changed: Record<string, Json> = { [key]: value };
-  const change = (own: Config) => {
-    const implied = implies?.(value, own) ?? {};
-    Object.assign(changed, implied);
-    return { ...own, ...implied, [key]: value };
-  };
-  const switched = mapConfigs(before, of, change);
-  // Earlier switches stay in the list of changes, unless this one overrides them.
-  const isKept = (mark: string) => /^[a-z.]+=\w+$/.test(mark) && !(mark.split("=")[0] in changed);
-  const marks = [...whatIfLabels(before).filter(isKept), ...Object.entries(changed).map((entry) => entry.join("="))];
-  const { steps, what_if, finally: end } = createReplay(run, marks);
-  return { ...switched, steps, what_if, finally: end };
+/**
+ * Returns the arguments of `--what-if` that switch a setting. They are pointers, because the name of a setting would also
+ * reach transactional producers and Kafka's internal topics.
+ */
+export function switchChanges(scenario: Scenario, key: string, value: string): string[] {
+  const { of, read, implies } = SETTINGS.find((setting) => setting.key === key) ?? SETTINGS[0];
+  const differing = configsOf(scenario, of).filter(({ config }) => read(config) !== value);
+  return differing.flatMap(({ pointer, config }) =>
+    Object.entries({ [key]: value, ...implies?.(value, config) }).map(([name, to]) => `${pointer}/${name}=${to}`),
+  );
 }
 
-/** Replaces the `config` of each client of a kind, or of each topic. `inherited` is that of the topic's cluster. */
-function mapConfigs(scenario: Scenario, of: Setting["of"], map: (own: Config, inherited: Config) => Config): Scenario {
-  const withConfig = (holder: Json, inherited: Config = {}) => ({
-    ...objectIn(holder),
-    config: map(objectIn(objectIn(holder).config), inherited),
-  });
+/** Returns the `config` of each client of a kind, or of each topic with the defaults of its cluster. */
+function configsOf(scenario: Scenario, of: Setting["of"]): { readonly pointer: string; readonly config: Config }[] {
+  const configIn = (holder: Json | undefined) => objectIn(objectIn(holder).config);
   if (of !== "topic") {
-    const withClient = (client: JsonObject) => (of in client ? { ...client, [of]: withConfig(client[of]) } : client);
-    return scenario.clients === undefined
-      ? scenario
-      : { ...scenario, clients: mapValues(scenario.clients, withClient) };
+    const clients = childrenOf("/clients", scenario.clients).filter(({ child }) => of in child);
+    return clients.map(({ pointer, child }) => ({ pointer: `${pointer}/${of}/config`, config: configIn(child[of]) }));
   }
-  const withTopics = (holder: JsonObject, cluster: Json | undefined): JsonObject => {
-    if (!Array.isArray(holder.topics)) return holder;
-    return {
-      ...holder,
-      topics: holder.topics.map((topic: Json) => withConfig(topic, objectIn(objectIn(cluster).config))),
-    };
-  };
-  if (scenario.clusters === undefined) return withTopics(scenario, scenario.cluster) as Scenario;
-  return { ...scenario, clusters: mapValues(scenario.clusters, (cluster) => withTopics(cluster, cluster)) };
+
+  const only = { pointer: "", child: { ...objectIn(scenario.cluster), topics: scenario.topics } };
+  const clusters = scenario.clusters === undefined ? [only] : childrenOf("/clusters", scenario.clusters);
+  return clusters.flatMap(({ pointer, child: cluster }) =>
+    (Array.isArray(cluster.topics) ? cluster.topics : []).map((topic: Json, index) => ({
+      pointer: `${pointer}/topics/${index}/config`,
+      config: { ...configIn(cluster), ...configIn(topic) },
+    })),
+  );
+}
+
+function childrenOf(parent: string, object: Json | undefined): { pointer: string; child: JsonObject }[] {
+  return Object.entries(objectIn(object)).map(([key, child]) => ({
+    pointer: `${parent}/${key.replaceAll("~", "~0").replaceAll("/", "~1")}`,
+    child: objectIn(child),
+  }));
 }
 
 function objectIn(value: Json | undefined): JsonObject {
   return isJsonObject(value) ? value : {};
-}
-
-function mapValues(object: Json, map: (value: JsonObject) => JsonObject): JsonObject {
-  return Object.fromEntries(Object.entries(objectIn(object)).map(([key, value]) => [key, map(objectIn(value))]));
 }

@@ -10,7 +10,7 @@ import type { Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import type { BuiltInScenario, Failure, Request, Runner } from "../runner/runner.ts";
 import { createBranch, type WhatIfAction } from "../scenario/branch.ts";
-import { formatScenario } from "../scenario/format.ts";
+import { branchRequest, isSameRequest, requestOf } from "../scenario/changes.ts";
 import { currentSubject, customScenarios, followedName, playing, previousRun, run, show, time } from "./state.ts";
 import { decodeFromUrl, encodeForUrl } from "./url-text.ts";
 
@@ -24,22 +24,36 @@ export const sharedRun = signal<{ readonly run: Run; readonly same: boolean } | 
 
 /** The run that each branch, switch or variant was made from. */
 const sources = new WeakMap<Run, Run>();
+/** The run that was shown beside each of them. A what-if stands beside its original, whatever it was made from. */
+const neighbours = new WeakMap<Run, Run>();
 
 /** Simulates a scenario and shows the result, at `at` if that is given. Returns null if there is no result. */
 export async function rerun(simulator: Runner, request: Request, at?: Micros, source?: Run): Promise<Run | null> {
   if (running.peek()) return null;
   [running.value, runError.value, sharedRun.value, playing.value] = [true, null, null, false];
   try {
-    const next = await simulate(simulator, request);
+    const last = run.peek();
+    const sameLab = last !== null && last.lab.name === request.name;
+    const isWhatIf = (request.what_if ?? []).length > 0;
+    const before = isWhatIf ? await originalOf(simulator, request) : sameLab && !isSession(last) ? last : null;
+    if (before !== null && "kind" in before) {
+      runError.value = before;
+      return null;
+    }
+
+    const next = await simulate(
+      simulator,
+      isWhatIf || before === null ? request : { ...request, before: requestOf(before) },
+    );
     if ("kind" in next) {
       runError.value = next;
       return null;
     }
+
     if (source !== undefined) sources.set(next, source);
-    const last = run.peek();
-    const sameLab = last !== null && last.lab.name === next.lab.name;
+    if (source !== undefined && before !== null) neighbours.set(next, before);
     batch(() => {
-      previousRun.value = sameLab && !isSession(last) ? last : null;
+      previousRun.value = before;
       if (!sameLab) followedName.value = "";
       // Keep the subject and the playhead, so that the two runs can be compared.
       show(next, sameLab ? { at: at ?? time.peek(), subject: currentSubject.peek() } : undefined);
@@ -51,6 +65,13 @@ export async function rerun(simulator: Runner, request: Request, at?: Micros, so
   } finally {
     running.value = false;
   }
+}
+
+/** Returns the run that a what-if changes, which is usually on the screen already. */
+async function originalOf(simulator: Runner, whatIf: Request): Promise<Run | Failure> {
+  const request = { ...whatIf, what_if: [] };
+  const shown = [run.peek(), previousRun.peek()].find((it) => it !== null && matchesRequest(it, request));
+  return shown ?? simulate(simulator, request);
 }
 
 /** Simulates a scenario without showing it. */
@@ -78,7 +99,7 @@ export async function change(from: Run, request: Request, at?: Micros): Promise<
 /** Runs what happens if something else is done at the playhead. */
 export function branch(from: Run, action: WhatIfAction): Promise<void> {
   const { scenario, at } = createBranch(from, time.peek(), action);
-  return change(from, { name: from.lab.name, seed: from.lab.seed, set: [], text: formatScenario(scenario) }, at);
+  return change(from, branchRequest(from, scenario), at);
 }
 
 export const hidesPasswords = ({ text }: { text: string }) => text.includes("[hidden]");
@@ -91,19 +112,24 @@ export function lacksPasswords({ lab }: Run): boolean {
   return true;
 }
 
-/** Returns the run with which a series of changes began. */
-export function originOf(changed: Run): Run {
+/** Returns the runs of a series of changes that have led to this one, the latest first. */
+export function earlierRuns(changed: Run): Run[] {
   const source = sources.get(changed);
-  return source === undefined ? changed : originOf(source);
+  return source === undefined ? [] : [source, ...earlierRuns(source)];
 }
 
-/** Returns to the run before. If that was a change too, it stands beside its own source again. */
+/** Undoes the last change. */
 export function takeBack(): void {
-  const before = previousRun.peek();
-  if (before === null) return;
+  const shown = run.peek();
+  const earlier = (shown === null ? undefined : sources.get(shown)) ?? previousRun.peek();
+  if (earlier !== null) returnTo(earlier);
+}
+
+/** Shows an earlier run again. If that was a change too, it stands beside the same run as then. */
+export function returnTo(earlier: Run): void {
   batch(() => {
-    previousRun.value = sources.get(before) ?? null;
-    show(before, { at: time.peek(), subject: currentSubject.peek() });
+    previousRun.value = neighbours.get(earlier) ?? null;
+    show(earlier, { at: time.peek(), subject: currentSubject.peek() });
   });
 }
 
@@ -124,7 +150,12 @@ export async function runLinked(simulator: Runner, link: URLSearchParams): Promi
   if (!link.has("lab")) return;
   if (link.get("lab") === FREE_PLAY && !link.has("text")) return openFreePlay(seedOf(link), link);
   const shown = run.peek();
-  const linked = { name: link.get("lab") ?? "", seed: link.get("seed") ?? "7", set: link.getAll("set") };
+  const linked = {
+    name: link.get("lab") ?? "",
+    seed: link.get("seed") ?? "7",
+    set: link.getAll("set"),
+    what_if: link.getAll("what_if"),
+  };
   const variant = link.has("variant") ? { variant: link.get("variant") ?? "" } : {};
   // Most links refer to the current run and need no simulator.
   const digest = link.get("digest");
@@ -171,7 +202,7 @@ async function requestFromLink(link: URLSearchParams, scenarios: readonly BuiltI
   if (name === null || text === undefined || text === null) return null;
   const variant = link.get("variant");
   const rest = variant === null ? {} : { variant };
-  return { name, text, seed: seedOf(link), set: link.getAll("set"), ...rest };
+  return { name, text, seed: seedOf(link), set: link.getAll("set"), what_if: link.getAll("what_if"), ...rest };
 }
 
 /** An invalid seed falls back to the default. */
@@ -179,15 +210,8 @@ export function seedOf(link: URLSearchParams): string {
   return /^\d+$/.exec(link.get("seed") ?? "")?.[0] ?? "7";
 }
 
-function matchesRequest({ lab }: Run, { name, text, seed, set, variant }: Request): boolean {
-  const [actual, requested] = [lab.settings, set].map((settings) => settings.join("\n"));
-  return (
-    lab.name === name &&
-    lab.text === text &&
-    lab.seed === seed &&
-    actual === requested &&
-    lab.variant === (variant ?? null)
-  );
+function matchesRequest(shown: Run, request: Request): boolean {
+  return isSameRequest(requestOf(shown), request);
 }
 
 export const DEFAULT_LAB = "kill-broker-1";

@@ -30,9 +30,9 @@ async function openFile(file: File): Promise<void> {
     return;
   }
 
-  const { name, text, seed, digest, isKafka } = readSavedRun(file.name, read.text.replaceAll("\r\n", "\n"));
+  const { name, text, seed, digest, isKafka, options } = readSavedRun(file.name, read.text.replaceAll("\r\n", "\n"));
   const simulator = runner.peek();
-  const opened = simulator === null ? null : await rerun(simulator, { name, text, seed, set: [] });
+  const opened = simulator === null ? null : await rerun(simulator, { name, text, seed, ...options });
   if (opened === null) return;
 
   if (isKafka)

@@ -16,6 +16,7 @@ import {
   subjectKey,
   subjectsOf,
 } from "../run/subject.ts";
+import { requestOf } from "../scenario/changes.ts";
 import { firstDifference } from "../scenario/difference.ts";
 import { openTab, projectorDetails } from "./side-pane.tsx";
 import { AUTOMATIC } from "./speeds.ts";
@@ -135,10 +136,11 @@ export function currentSeed(): string {
 
 /** Returns the parameters with which a page that has a simulator reproduces a run, at a moment. */
 export function linkTo(linked: Run, at: Micros): URLSearchParams {
-  const { name, seed, variant, settings } = linked.lab;
+  const { name, seed, variant, set, what_if = [] } = requestOf(linked);
   const parts = new URLSearchParams({ t: String(at / 1e6), lab: name, seed });
-  if (variant !== null) parts.set("variant", variant);
-  for (const setting of settings) parts.append("set", setting);
+  if (variant !== undefined) parts.set("variant", variant);
+  for (const setting of set) parts.append("set", setting);
+  for (const change of what_if) parts.append("what_if", change);
   const text = customScenarios.get(linked);
   if (text !== undefined) parts.set("text", text);
   return parts;

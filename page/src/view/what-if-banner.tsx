@@ -5,9 +5,8 @@ import { isSession } from "../play/session.ts";
 import { formatTime } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
 import { connectionProblem } from "../runner/server-transport.ts";
-import { whatIfLabels } from "../scenario/branch.ts";
-import { describeDifference } from "../scenario/comparison.ts";
-import { scenarioOf } from "../scenario/scenario.ts";
+import { describeChanges } from "../scenario/changes.ts";
+import { comparisonOf } from "./compare.tsx";
 import { runner, running, takeBack } from "./rerun.ts";
 import { RunError } from "./run-error.tsx";
 import { divergence, goTo, previousRun } from "./state.ts";
@@ -36,7 +35,8 @@ export function WhatIfBanner({ run }: { run: Run }) {
 
 function Changes({ run }: { run: Run }) {
   const [before, parts] = [previousRun.value, divergence.value];
-  const marks = useMemo(() => whatIfLabels(scenarioOf(run.lab)), [run]);
+  const marks = useMemo(() => describeChanges(run), [run]);
+  const headline = comparisonOf(run)?.headline;
   const line = useRef<HTMLParagraphElement>(null);
   useLayoutEffect(() => {
     // The pressed button may no longer exist, so give keyboard users a new focus position.
@@ -46,11 +46,12 @@ function Changes({ run }: { run: Run }) {
   return (
     <p class="what-if-banner" tabIndex={-1} ref={line} aria-live="polite">
       {marks.length > 0 && <strong>What if {marks.join(", and ")}? </strong>}
+      {headline !== undefined && <span class="strong difference">{headline}. </span>}
       {before !== null && (
         <>
-          <span class="strong difference">
-            {parts === null ? "The two runs are the same." : describeDifference(before, run)}
-          </span>{" "}
+          {parts === null && headline === undefined && (
+            <span class="strong difference">The two runs are the same. </span>
+          )}
           {parts !== null && (
             <button type="button" onClick={() => goTo(parts)}>
               They part at {formatTime(parts)}

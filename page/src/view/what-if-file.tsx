@@ -6,6 +6,7 @@ import { kafkaOption } from "../run/kafka.ts";
 import type { Run } from "../run/run.ts";
 import { createBranch, type WhatIfAction } from "../scenario/branch.ts";
 import { formatScenario } from "../scenario/format.ts";
+import { ComparisonTable } from "./compare.tsx";
 import { runner } from "./rerun.ts";
 import { save } from "./save.ts";
 import { time } from "./state.ts";
@@ -60,6 +61,7 @@ export function WhatIfAsFile({ run }: { run: Run }) {
           To see each change at once, run <code>highwater ui {run.lab.name}</code>
         </p>
       )}
+      <ComparisonTable run={run} />
     </section>
   );
 }

@@ -1,17 +1,18 @@
 /** The variants of a lab and the five switches: each runs the lab again with one click. */
 
 import type { Run } from "../run/run.ts";
-import { formatScenario } from "../scenario/format.ts";
+import { changesOf, isSameRequest, requestOf, withChanges } from "../scenario/changes.ts";
 import { isJsonObject, readScenario, scenarioOf } from "../scenario/scenario.ts";
-import { switchesOf, withSwitch } from "../scenario/switches.ts";
-import { change, originOf, running, takeBack } from "./rerun.ts";
+import { switchChanges, switchesOf } from "../scenario/switches.ts";
+import { change, earlierRuns, returnTo, running } from "./rerun.ts";
 import { previousRun } from "./state.ts";
 
 export function Variants({ run }: { run: Run }) {
-  const { name, text, seed, settings } = originOf(run).lab;
+  const { name, text, seed, set } = requestOf(earlierRuns(run).at(-1) ?? run);
   const { variants } = readScenario(text);
   if (!isJsonObject(variants) || Object.keys(variants).length === 0) return null;
-  const isShown = (variant: string | null) => run.lab.text === text && run.lab.variant === variant;
+  const isShown = (variant: string | null) =>
+    run.lab.text === text && run.lab.variant === variant && changesOf(run).length === 0;
   const aboutOf = (variant: string | null) => {
     const definition = variant === null ? null : variants[variant];
     return isJsonObject(definition) && typeof definition.about === "string" ? definition.about : undefined;
@@ -25,7 +26,7 @@ export function Variants({ run }: { run: Run }) {
           label={variant ?? "none"}
           title={aboutOf(variant)}
           isChosen={isShown(variant)}
-          choose={() => change(run, { name, text, seed, set: settings, ...(variant === null ? {} : { variant }) })}
+          choose={() => change(run, { name, text, seed, set, ...(variant === null ? {} : { variant }) })}
         />
       ))}
     </fieldset>
@@ -34,13 +35,16 @@ export function Variants({ run }: { run: Run }) {
 
 export function Switches({ run }: { run: Run }) {
   const choose = (key: string, value: string) => {
-    const { name, seed } = run.lab;
-    const before = previousRun.value;
-    const text = (of: Run, to: string) => formatScenario(withSwitch(of, key, to));
-    const valueIn = (of: Run) => switchesOf(scenarioOf(of.lab)).find((one) => one.key === key)?.value ?? "";
-    // Switching back returns to the run before, which may be the lab with its notes and questions.
-    if (before !== null && valueIn(before) === value && text(before, valueIn(run)) === run.lab.text) takeBack();
-    else change(run, { name, seed, set: [], text: text(run, value) });
+    const current = switchesOf(scenarioOf(run.lab)).find((one) => one.key === key)?.value ?? "";
+    const switched = (from: Run, to: string) => withChanges(from, switchChanges(scenarioOf(from.lab), key, to));
+    const hasValue = ({ lab }: Run) => switchChanges(scenarioOf(lab), key, value).length === 0;
+    const hasLedHere = (from: Run) => isSameRequest(switched(from, current), requestOf(run));
+
+    // Switching back returns to an earlier run, which may be the lab with its notes and questions.
+    const candidates = [...earlierRuns(run), previousRun.value];
+    const earlier = candidates.find((from) => from !== null && hasValue(from) && hasLedHere(from));
+    if (earlier) returnTo(earlier);
+    else change(run, switched(run, value));
   };
   return (
     <>

@@ -7,6 +7,7 @@ import { formatClock } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
 import { choicesFor } from "../scenario/actions.ts";
 import type { WhatIfAction } from "../scenario/branch.ts";
+import { ComparisonTable } from "./compare.tsx";
 import { branch, rerun, runner, running } from "./rerun.ts";
 import { showTab } from "./side-pane.tsx";
 import { time } from "./state.ts";
@@ -39,6 +40,7 @@ export function WhatIf({ run }: { run: Run }) {
             <Switches run={run} />
           </div>
           <Actions run={run} onChoose={(action) => branch(run, action)} />
+          <ComparisonTable run={run} />
         </>
       )}
     </section>
