@@ -128,6 +128,17 @@ fn chaos_repeats_its_faults_although_keep_would_now_forbid_them() {
 }
 
 #[test]
+fn repeated_chaos_of_all_kinds_gives_the_same_run() {
+    let scenario = serde_json::from_str(include_str!("../../scenarios/chaos/chaos-small.json")).unwrap();
+    let project = Project::with(&[("s.json", scenario)]);
+    for seed in 1..=6 {
+        let report =
+            project.highwater(&format!("run s.json --seed {seed} --json --what-if /limit=2h")).json();
+        assert_eq!(report["digest"], report["what_if"]["original_digest"], "seed {seed}");
+    }
+}
+
+#[test]
 fn chaos_fails_if_the_node_of_a_fault_is_gone() {
     let project = Project::with(&[("s.json", chaos_that_keeps_the_minimum())]);
     project

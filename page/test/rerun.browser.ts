@@ -135,7 +135,7 @@ test("acks=all is one click: two runs stand side by side, with a sentence on the
   assert.equal(await button(page, "acks-all").count(), 1);
   assert.deepEqual(await seriousViolations(page), []);
   await assertFits(page);
-  await assertSavedRunRepeats(page);
+  await assertSavedRunRepeats(page, "acks-1-loses");
 
   // The address has the change, so a reload gives both runs again.
   const changed = await digest(page);
@@ -161,7 +161,7 @@ test("a switch and an added fault keep the faults of chaos, and a broken invaria
     cluster: { brokers: 3 },
     topics: [{ name: "orders", replication_factor: 3, config: { "min.insync.replicas": 2 } }],
     clients: { shop: { producer: { topic: "orders", rate: "10/s" } } },
-    invariants: [{ name: "shop waits briefly", always: { client: "shop", longest_outage: { at_most: "12s" } } }],
+    invariants: [{ name: "shop waits briefly", always: { client: "shop", longest_outage: "10s" } }],
     steps: [{ wait: "2s" }, { chaos: { for: "60s", faults: { kill: 1 }, keep: { quorum: true, min_isr: true } } }],
   };
   const { page, problems } = await openSimulator(browser);

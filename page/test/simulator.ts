@@ -78,13 +78,16 @@ export function digest(page: Page): Promise<string> {
     .innerText();
 }
 
-/** Saves the run, and asserts that the command in the footer names the file and gives the digest in the footer. */
-export async function assertSavedRunRepeats(page: Page): Promise<void> {
+/**
+ * Saves the run, and asserts that the command in the footer names the file, or else the built-in `lab`, and that with the
+ * file it gives the digest in the footer.
+ */
+export async function assertSavedRunRepeats(page: Page, lab?: string): Promise<void> {
   const pending = page.waitForEvent("download");
   await page.getByRole("button", { name: "Save the run" }).press("Enter");
   const download = await pending;
   const [, verb, file, ...options] = (await page.locator(".reproduce").innerText()).split(" ");
-  assert.equal(file, download.suggestedFilename());
+  assert.equal(file, lab ?? download.suggestedFilename());
   const args = [verb, await download.path(), ...options, "--json"];
   const report = JSON.parse(spawnSync(PROGRAM, args, { encoding: "utf8", maxBuffer: 1 << 28 }).stdout);
   assert.deepEqual([report.verdict, report.digest], ["pass", await digest(page)]);

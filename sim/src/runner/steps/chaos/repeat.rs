@@ -9,7 +9,7 @@ use account::{ScheduledStep, Tone};
 use scenario::parse_step;
 use serde_json::Value;
 use wire::sans_io::Nanos;
-use world::Simulation;
+use world::{SimTime, Simulation};
 
 use super::Nemesis;
 use crate::runner::{RunFailure, ScenarioRunner};
@@ -25,7 +25,7 @@ impl Nemesis<'_> {
         let mut first_invalid = None;
         for ScheduledStep { at_seconds, step, .. } in schedule {
             let at = self.started_at + Nanos((at_seconds * 1e9).round() as u64);
-            self.advance_to(runner, sim, at)?;
+            self.wait_until(runner, sim, at)?;
 
             if let Err(error) = parse_step(&runner.scenario, self.step.index, &step, &self.defined) {
                 first_invalid
@@ -47,9 +47,19 @@ impl Nemesis<'_> {
             }
         }
 
-        self.advance_to(runner, sim, self.until)?;
+        self.wait_until(runner, sim, self.until)?;
         self.undo_all(runner, sim).await?;
         first_invalid.map_or(Ok(()), |reason| Err(RunFailure::in_verb("chaos", reason)))
+    }
+
+    /// Even a wait of no time would deliver events, which the original did not do between two steps of one instant.
+    fn wait_until(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
+        at: SimTime,
+    ) -> Result<(), RunFailure> {
+        if at > sim.world().now() { self.advance_to(runner, sim, at) } else { Ok(()) }
     }
 }
 
