@@ -4,11 +4,12 @@
 //! something has got worse, since the reader would take the change for a remedy.
 
 use account::plain::{counted, decimal, thousands};
-use account::{RunReport, Verdict};
+use account::{Finding, RunReport, Verdict, ViolationReport};
 
 use super::extent::Extent;
 use super::{
-    BROKEN, FAULTS, HARM, Total, WORK, distinct_violations, invariant_names, invariant_result, occurrences,
+    BROKEN, FAULTS, HARM, Total, WORK, distinct_violations, invariant_names, invariant_result, is_same,
+    occurrences,
 };
 
 /// The table has the other differences.
@@ -108,13 +109,25 @@ fn violations(original: &RunReport, changed: &RunReport) -> Vec<Difference> {
     let mut all = Vec::new();
     for found in distinct_violations(original, changed) {
         match (occurrences(found, original), occurrences(found, changed)) {
-            (0, _) => all.push(Difference { text: format!("{} is new", found.title()), is_worse: true }),
-            (_, 0) => all.push(Difference { text: format!("{} is gone", found.title()), is_worse: false }),
+            (0, _) => all.push(Difference { text: claim(found, changed), is_worse: true }),
+            (_, 0) => {
+                let text = format!("only in the original run, {}", claim(found, original));
+                all.push(Difference { text, is_worse: false });
+            }
             _ => {}
         }
     }
     all.sort_by_key(|it| !it.is_worse);
+    all.dedup_by(|one, other| one.text == other.text);
     all
+}
+
+/// Returns the claim of the finding to which a violation of `run` belongs.
+fn claim(violation: &ViolationReport, run: &RunReport) -> String {
+    let includes = |finding: &Finding| {
+        finding.violations.iter().any(|index| is_same(&run.violations[*index], violation))
+    };
+    run.findings().into_iter().find(includes).map_or_else(|| violation.title(), |finding| finding.claim)
 }
 
 fn longest_outage(original: &RunReport, changed: &RunReport) -> Option<Difference> {
