@@ -57,7 +57,7 @@ fn each_variant_has_a_case_for_each_invariant_with_any_seeds() {
         "topics": [{ "name": "orders", "replication_factor": 3 }],
         "invariants": [copies("one", 1), copies("two", 2), copies("three", 3)],
         "steps": [{ "stop": "broker-3" }, { "stop": "broker-2" }, { "wait": "2s" }],
-        "variants": { "calm": { "steps": [{ "wait": "1s" }] } },
+        "variants": { "calm": { "set": { "/steps": [{ "wait": "1s" }] } } },
     });
     let project = Project::with(&[("a.json", scenario)]);
 

@@ -20,7 +20,7 @@ pub fn overview(report: &SurvivalReport, pages: &[Page], verdict: Verdict) -> Ov
     }
     let answers = Grid {
         title: "Answers",
-        caption: "An answer that a plan has decided leads to that counter-example.",
+        caption: "A broken answer links to its shortest counter-example.",
         row_heading: "question",
         columns: vec!["answer".to_owned(), "fix".to_owned()],
         rows,
