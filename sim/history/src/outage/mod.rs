@@ -3,6 +3,17 @@
 //! A client has an outage on a partition while a message of that partition is late: it has failed, or it waits a second
 //! or more for the client. `writers` and `readers` find the late messages in the events, and `waits` merges them.
 //!
+//! - A producer's message waits from when it is due, plus all of `linger.ms`, until it is acknowledged or fails. After a
+//!   failure, the outage stays open until the same partition acknowledges a message.
+//! - A consumer's message waits from its append, or from the consumer's start, until a poll first returns it, or until it
+//!   is skipped, lost or aborted. The members of a group share their outages. A compacted message waits until the next
+//!   one is read, or for up to one sample once the consumer is idle.
+//! - A group that joins late, or meets a new partition, has a `reset` if it skips the messages that were sent earlier.
+//! - It is no outage if a new group waits for its first rebalances, for up to 12 s and until a member stops, is paused or
+//!   joins late. Nor is it one if a consumer has no partitions, or if steps have ended all members of a group.
+//! - Beyond 4,096 waiting batches of a partition, times are merged, which can only lengthen a wait. A run keeps its
+//!   longest outages, about 2,000, and the longest of each client.
+//!
 //! Only the causes are sampled, a few times in each virtual second. While a client is overdue, the module `cause` asks
 //! the client and the nodes what they wait for, and follows the answers to a step or a setting.
 //! [`RunHistory`] keeps the few past events that this needs. Nothing here changes the world.

@@ -1,7 +1,7 @@
 //! Judges who has waited, and for how long: the states of sent messages, latencies, outages and `longest_outage`.
 //!
 //! `journal` keeps the events of a run. From them, `sends` and `reads` make one record for each message, and `outage`
-//! merges the waits of the late messages. The definitions are those of docs/outages.md, and of the module comments
+//! merges the waits of the late messages. The definitions are those of docs/output.md, and of the module comments
 //! in sim/history/src/outage.
 
 mod journal;

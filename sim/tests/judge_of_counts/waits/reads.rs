@@ -22,7 +22,7 @@ const BEHIND: Nanos = Nanos::from_secs(5);
 /// The time in which the rebalances of a new group are no outage.
 const FIRST_REBALANCES: Nanos = Nanos::from_secs(12);
 
-/// The time that Highwater may take to notice a skip without an event. See "Limits" in docs/outages.md.
+/// The time that Highwater may take to notice a skip without an event. See the module `history::outage`.
 const UNNOTICED_SKIP: Nanos = Nanos::from_millis(250);
 
 #[derive(Clone, Copy)]

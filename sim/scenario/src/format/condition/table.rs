@@ -413,7 +413,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "longest_outage",
         FieldType::Number(&Figure::LongestOutage),
         &[Time],
-        "The longest [outage](outages.md) so far, or 0 if there was none. A plain duration is an upper \
+        "The longest [outage](output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
          bound.",
     )
     .growing()
@@ -523,7 +523,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "longest_outage",
         FieldType::Number(&Figure::LongestOutage),
         &[Time],
-        "The longest [outage](outages.md) so far, or 0 if there was none. A plain duration is an upper \
+        "The longest [outage](output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
          bound.",
     )
     .growing()
