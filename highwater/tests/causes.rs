@@ -32,7 +32,7 @@ fn an_expectation_that_is_checked_too_early_names_its_cause_and_within() {
     {
         let (code, text) = highwater("early", steps.clone(), args);
         assert_eq!(code, 1, "{text}");
-        assert!(text.contains("Why: broker-2 is not in the ISR of orders-0"), "{text}");
+        assert!(text.contains(": broker-2 is not in the ISR of orders-0"), "{text}");
         assert!(text.contains("s later: add \"within\": \""), "{text}");
     }
 
@@ -50,6 +50,6 @@ fn a_run_that_passes_names_a_replica_that_stays_out_of_sync() {
     ]);
     let (code, text) = highwater("out", steps, &["run", "--seed", "1"]);
 
-    let expected = "At the end, broker-2 is not in the ISR of orders-0. Why: broker-2 cannot resolve the name of broker-1";
+    let expected = "At the end, broker-2 is not in the ISR of orders-0, because broker-2 cannot resolve the name of broker-1";
     assert!(code == 0 && text.contains(expected), "{text}");
 }

@@ -35,7 +35,7 @@ fn the_first_lab_report_fits_80_columns() {
     assert_eq!(output.status.code(), Some(0), "{page}");
     for line in page.lines() {
         // A command is never wrapped, so that it can be copied.
-        assert!(line.chars().count() <= 80 || line.contains("Try it: highwater "), "{line}");
+        assert!(line.chars().count() <= 80 || line.starts_with("  highwater "), "{line}");
     }
     for printed in [
         "kill broker-1",
@@ -44,9 +44,9 @@ fn the_first_lab_report_fits_80_columns() {
         "ISR 1,2,3 -> 2,3",
         "ISR 2,3 -> 1,2,3",
         "No checker found a violation.",
-        "Outage: shop was stalled for 9.",
-        "Tried with this seed: with broker.session.timeout.ms=4000, ",
-        "Also tried: with stop instead of kill",
+        "outage: shop was stalled for 9.",
+        "fix:   with broker.session.timeout.ms=4000, ",
+        "tried: with stop instead of kill",
     ] {
         assert!(page.contains(printed), "{printed} is not in\n{page}");
     }
@@ -321,7 +321,7 @@ fn a_failed_run_proves_its_cause_and_keeps_its_verdict_if_the_trials_are_interru
     let steps = r#"{ "kill": "broker-2" }, { "wait": "10m" }, { "expect": { "topic": "t", "isr_size": 2 } }"#;
     let scenario = small("proved", steps);
     let output = stdout(&highwater(&["run", &scenario, "--seed", "1"]));
-    assert!(output.contains("Proved with this seed: the expectation holds without step 0"), "{output}");
+    assert!(output.contains("cause: step 0 at 0.0 s (kill broker-2)"), "{output}");
 
     // The disks are written between the run and its trials.
     let dir = tempfile::tempdir().unwrap();

@@ -59,10 +59,11 @@ fn a_broken_invariant_is_proved_and_reported_at_its_line() {
     printed.assert(
         3,
         &[
-            &format!("invariant \"copies-2\" (line {line}) is broken at"),
-            "does not happen without step 3",
-            "with 4 replicas of topic orders",
-            &format!("::error file=a.json,line={line},title=invariant \"copies-2\" is broken::"),
+            "error: \"copies-2\" was broken at",
+            &format!("--> a.json:{line}"),
+            "cause: step 3",
+            "4 replicas for topic orders",
+            &format!("::error file=a.json,line={line},title=\"copies-2\" was broken at"),
         ],
     );
     assert_eq!(project.read("a.xml").matches("<failure").count(), 1);

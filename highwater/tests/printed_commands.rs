@@ -31,10 +31,10 @@ pub fn check_report(project: &Project, command: &str) -> Vec<String> {
     let original = shell(project, &format!("{} --json", command.trim_end_matches(" -v"))).json();
 
     let mut commands = Vec::new();
-    // The text since the last line that is not indented, which names a violation or an outage.
+    // The text since the last line that is not indented, which has the claim of a finding.
     let mut block = String::new();
     for line in report.stdout.lines() {
-        let printed = line.trim().trim_start_matches("Try it: ");
+        let printed = line.trim();
         if !printed.starts_with("highwater ") {
             if !line.starts_with(' ') {
                 block.clear();
@@ -59,7 +59,7 @@ pub fn check_report(project: &Project, command: &str) -> Vec<String> {
 }
 
 fn check_remedy(block: &str, command: &str, result: &Value) {
-    let sentence = regex("Tried with this seed: |Also tried: ").split(block).last().unwrap();
+    let sentence = regex("fix: +|tried: ").split(block).last().unwrap();
     let rows = list(&result["what_if"]["rows"]);
     let has_row = |name: &str, original: &str, what_if: &str| {
         let cells = [("name", name), ("original", original), ("what_if", what_if)];
@@ -69,9 +69,9 @@ fn check_remedy(block: &str, command: &str, result: &Value) {
     let seconds = |figure: &str| format!("^(over )?{} s", regex::escape(figure));
     let outage = " of .* at ";
 
-    let holds = if sentence.starts_with("the violation is gone") {
-        let title = regex(r#"^\S+ on [^ ,]+|^invariant ".*?""#).find(block).unwrap().as_str();
-        has_row(&regex::escape(title), "", "^(none|not broken)$") && result["verdict"] == "pass"
+    let holds = if !sentence.starts_with("with ") {
+        let title = regex(r#"\S+ on [^ ,]+|".*?""#).find(block).unwrap().as_str();
+        has_row(&regex::escape(title), "", "^(none|not broken|held)$") && result["verdict"] == "pass"
     } else if let Some(found) = regex(r", ([0-9.]+) s instead of ([0-9.]+) s").captures(sentence) {
         has_row(outage, &seconds(&found[2]), &seconds(&found[1]))
     } else if let Some(found) = regex(r", still ([0-9.]+) s").captures(sentence) {

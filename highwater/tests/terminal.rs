@@ -43,7 +43,7 @@ fn labs_are_short_and_keep_their_notes() {
         let file = scenario::parse(path, std::fs::read_to_string(path).unwrap()).unwrap();
         let page = printed(&format!("run {} --seed 7", file.name));
         // A command is never wrapped, so that it can be copied.
-        let fits = |line: &str| line.chars().count() <= 80 || line.contains("Try it: highwater ");
+        let fits = |line: &str| line.chars().count() <= 80 || line.starts_with("  highwater ");
         assert!(page.contains("\nPASS") && page.lines().all(fits), "{page}");
         for note in file.variant(None).unwrap().steps.iter().filter_map(|step| step.note.as_ref()) {
             assert!(unwrapped(&page).contains(&unwrapped(note)), "{note} is not in\n{page}");
@@ -61,7 +61,8 @@ fn the_first_lab_shows_its_point_in_70_lines() {
     for seed in 1..=5 {
         let page = printed(&format!("run kill-broker-1 --seed {seed}"));
         assert!(page.lines().count() <= 70, "{page}");
-        for part in ["kill broker-1", "ISR 1,2,3 -> 2,3", "Isr: 2,3", "ISR 2,3 -> 1,2,3", "\n  broker-1  ━"]
+        for part in
+            ["kill broker-1", "ISR 1,2,3 -> 2,3", "Isr: 2,3", "ISR 2,3 -> 1,2,3", "\n  broker-1     ━"]
         {
             assert!(page.contains(part), "{part} is not in\n{page}");
         }
@@ -72,8 +73,9 @@ fn the_first_lab_shows_its_point_in_70_lines() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_run_without_a_question_has_a_picture_of_its_isr() {
     let page = printed("run kill-broker-1 --seed 1 --set /about=Failover");
-    let (_, picture) = page.split_once("\nThe replicas of purchases-0\n").expect(&page);
-    let mut phases: Vec<char> = picture.lines().take(3).flat_map(str::chars).collect();
+    let (_, picture) = page.split_once("\n  purchases-0  0.0").expect(&page);
+    let rows = picture.lines().skip(1).take(3).flat_map(|line| line.split_whitespace().take(2));
+    let mut phases: Vec<char> = rows.flat_map(|word| " ".chars().chain(word.chars())).collect();
     phases.dedup();
     assert_eq!(String::from_iter(phases), " broker-1 ━╱✕·─ broker-2 ─━ broker-3 ─");
 }
@@ -81,8 +83,8 @@ fn a_run_without_a_question_has_a_picture_of_its_isr() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn the_picture_shows_the_partition_of_the_finding() {
-    let page = printed("run tests/data/loss-after-other-elections.json --seed 1");
-    assert!(page.contains("\nThe replicas of orders-0\n"), "{page}");
+    let page = printed("run tests/data/loss-after-other-elections.json --seed 1 -v");
+    assert!(page.contains("\n  orders-0  0.0"), "{page}");
 }
 
 #[test]
@@ -97,12 +99,47 @@ fn one_loss_is_reported_once() {
 fn a_failure_has_its_finding_its_cause_and_its_command() {
     let page = printed("run acks-1-loses --seed 1 --set /finally/violations=[]");
     for part in [
-        "\nlost-write on purchases-0",
-        "without step 5",
+        "\nerror: 500 acknowledged messages are lost\n",
+        "lost-write on purchases-0",
+        "step 5 at 10.0 s (kill broker-1)",
         "\nVIOLATION",
         "\nhighwater run acks-1-loses --seed 1 --set",
     ] {
         assert!(page.contains(part), "{part} is not in\n{page}");
+    }
+}
+
+/// Asserts that a report fits a screen of 80 columns, on which a long command takes several lines.
+#[track_caller]
+fn assert_fits(page: &str, lines: usize) {
+    let height: usize = page.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
+    assert!(height <= lines, "{height} lines:\n{page}");
+}
+
+#[test]
+fn the_replay_of_a_loss_is_one_finding_on_one_screen() {
+    let page = printed("run ../examples/orders.json --seed 3");
+
+    assert_fits(&page, 24);
+    assert_eq!(page.matches("\nerror: ").count(), 1, "{page}");
+    for part in [
+        "\nerror: 1 acknowledged message is lost, which breaks \"no order is lost\"\n",
+        "\n  --> ../examples/orders.json:7 ",
+        "\n  cause: step 1 at 1.2 s (kill the leader of orders-0 = broker-3)\n",
+        "\n  fix:   acks=all for shop; then ",
+        "\n  broker-3  ━",
+    ] {
+        assert!(page.contains(part), "{part} is not in\n{page}");
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_passing_run_without_notes_fits_one_screen() {
+    for file in ["../examples/failover.json", "../scenarios/chaos/sound-transactions.json"] {
+        let page = printed(&format!("run {file} --seed 1"));
+        assert!(page.contains("\nPASS"), "{page}");
+        assert_fits(&page, 24);
     }
 }
 

@@ -24,7 +24,7 @@ fn run_with_long_experiments(project: &Project) -> Child {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn the_timeline_and_the_verdict_precede_the_experiments() {
+fn the_seed_and_the_verdict_precede_the_experiments() {
     let project = Project::with(&[]);
     let mut run = run_with_long_experiments(&project);
 
@@ -36,7 +36,7 @@ fn the_timeline_and_the_verdict_precede_the_experiments() {
     run.wait().unwrap();
 
     assert!(progress.contains(" s: PASS  ") && progress.contains("looking for causes"), "{progress}");
-    assert!(report.contains("step 1: stop shop") && !report.contains("PASS"), "{report}");
+    assert!(report.starts_with("kills, seed 1") && !report.contains("PASS"), "{report}");
 }
 
 #[test]

@@ -147,11 +147,13 @@ fn a_broker_with_more_logs_than_one_step_opens_restarts_without_a_finding() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
     let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
-    let (_, last_lines) = page.rsplit_once("PASS").unwrap();
-    assert!(
-        last_lines.contains("acknowledged messages were lost. Kafka allows this: acks=1."),
-        "{last_lines}"
-    );
+    for part in [
+        "\nexpected: 500 acknowledged messages are lost\n",
+        "not guaranteed: acks=1\n",
+        "\nPASS, with the loss",
+    ] {
+        assert!(page.contains(part), "{part} is not in\n{page}");
+    }
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/anomalies/A14.json");
     let sweep = text(&highwater(&["sweep", scenario, "--seeds", "1..3"]));
     assert!(

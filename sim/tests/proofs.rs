@@ -250,11 +250,11 @@ fn a_stop_during_a_backoff_is_not_said_to_cause_or_prolong_it() {
     assert_eq!(faults(&report.outages[0].proof), [""; 0]);
 
     let text = reports::terminal::render_with_width(&report, 10_000);
-    assert!(!text.contains("because of step 1") && !text.contains("prolonged by"), "{text}");
+    assert!(!text.contains("cause: step"), "{text}");
 }
 
 #[test]
-fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
+fn an_interruption_keeps_the_verdict_and_blames_nothing() {
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
     let mut outcome = run(&scenario);
     let before = outcome.report.clone();
@@ -263,7 +263,7 @@ fn an_interruption_keeps_the_verdict_and_leaves_the_cause_likely() {
     let options = RunOptions { handle: Some(handle), ..RunOptions::of_seed(1) };
     search::investigate(&scenario, &options, &mut outcome, Effort::Unlimited).unwrap();
     assert_eq!(outcome.report, RunReport { unproved: Some(Unproved::Interrupted), ..before.clone() });
-    assert!(reports::terminal::render(&before).contains("likely because of step 1"));
+    assert!(before.findings().iter().all(|finding| finding.cause.is_none()));
     assert_eq!(reports::json::document(&before)["outages"][0]["proof"]["certainty"], "likely");
 }
 
@@ -417,20 +417,17 @@ fn a_replica_that_stays_out_of_sync_is_said_to_have_no_experiment() {
 }
 
 #[test]
-fn an_expectation_that_came_too_early_ends_with_the_advice_and_has_its_proof_only_on_request() {
+fn an_expectation_that_came_too_early_gets_advice_in_place_of_a_cause() {
     let report = investigated(json!({ "steps": [
         { "wait": "1s" }, { "kill": "broker-1" }, { "expect": { "partition": "orders-0", "leader": 2 } },
     ] }));
-    let text = |verbosity| reports::terminal::render_at(verbosity, &report, None, 1000);
-    let proof = sentence(&report.proof);
+    let finding = &report.findings()[0];
 
-    let brief = text(Verbosity::Normal);
+    assert!(finding.help.as_ref().is_some_and(|help| help.contains("would have held")), "{finding:?}");
+    assert_eq!(finding.cause, None);
     assert!(
-        !brief.contains(&proof) && brief.lines().nth_back(1).unwrap().contains("would have held"),
-        "{brief}"
+        reports::terminal::render_at(Verbosity::Verbose, &report, None, 1000).contains("the expectation: ")
     );
-    let verbose = text(Verbosity::Verbose);
-    assert!(verbose.split_once(&proof).expect(&verbose).1.contains("would have held"), "{verbose}");
 }
 
 #[test]

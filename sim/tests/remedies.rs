@@ -48,7 +48,7 @@ fn the_reported_seconds_are_those_of_the_file_with_the_new_value() {
     assert_eq!(outage["remedy"], outage["tried"][0]);
 
     let risk = outage["remedy"]["risk"].as_str().unwrap();
-    assert!(unwrapped(&report).contains(&format!("Tried with this seed: {text}. Risk: {risk}.")));
+    assert!(unwrapped(&report).contains(&format!("{text}; then {risk}")));
 }
 
 #[test]

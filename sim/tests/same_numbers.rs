@@ -55,7 +55,7 @@ fn sum(list: &Value, key: &str, selects: impl Fn(&Value) -> bool) -> u64 {
 
 fn verdict(page: &str, json: &Value) -> Vec<Comparison> {
     let start = page.rfind(json["summary"].as_str().unwrap()).expect("the terminal has the summary");
-    let (line, below) = page[start..].split_once('\n').unwrap();
+    let (line, _) = page[start..].split_once('\n').unwrap();
     let number_before = |text: &str, words: &str| -> u64 {
         let pattern = Regex::new(&format!("([0-9][0-9,]*) {words}")).unwrap();
         pattern.captures_iter(text).map(|found| found[1].replace(',', "").parse::<u64>().unwrap()).sum()
@@ -74,9 +74,11 @@ fn verdict(page: &str, json: &Value) -> Vec<Comparison> {
     let mut all = Vec::from(
         expected.map(|(words, count)| (format!("the verdict's {words}"), number_before(line, words), count)),
     );
-    if json["verdict"] == "pass" && !below.contains("acknowledged write") {
-        let explained = number_before(below, "acknowledged messages? (was|were) lost");
-        all.push(("the loss below the verdict".to_owned(), explained, count(&ledger["lost"])));
+    let is_claim = |line: &&str| ["error: ", "expected: ", "allowed: "].iter().any(|it| line.starts_with(it));
+    let claims = Vec::from_iter(page.lines().filter(is_claim)).join("\n");
+    if json["verdict"] == "pass" && !claims.contains("acknowledged write") {
+        let explained = number_before(&claims, "acknowledged messages? (is|are) lost");
+        all.push(("the losses in the findings".to_owned(), explained, count(&ledger["lost"])));
     }
     all
 }

@@ -128,9 +128,9 @@ fn a_chain_that_explains_less_than_half_of_an_outage_says_so() {
     let render = |phases| reports::terminal::render_outages(&[OutageReport { phases, ..Default::default() }]);
 
     let text = render(vec![phase("a", 4.0), phase("b", 3.0), phase("c", 3.0)]);
-    assert!(text.contains("Why: for 4.0 s of it, it waits (a=1)"), "{text}");
+    assert!(text.contains("what:  For 4.0 s of it, it waits (a=1)"), "{text}");
     let text = render(vec![phase("a", 7.0), phase("b", 3.0)]);
-    assert!(text.contains("Why: it waits (a=1)"), "{text}");
+    assert!(text.contains("what:  it waits (a=1)"), "{text}");
 }
 
 #[test]

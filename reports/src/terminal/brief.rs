@@ -74,20 +74,26 @@ pub(super) fn render(header: &Page, report: &RunReport, answer: Option<&Answer>)
     let room = screen.saturating_sub(header.height() + 1 + end.height()).max(MIN_TIMELINE_LINES);
     let timeline = Timeline::new(report, &explained, header.width);
 
+    let is_whole = is_story || timeline.fits(room);
     let mut page = header.clone();
     page.text += &if is_story { timeline.whole() } else { timeline.within(room) };
     page.end_paragraph();
 
-    // The answer to a lab's question would repeat its finding.
-    let has_violation = explained.iter().any(|finding| !finding.violations.is_empty());
-    let replicas = section(header.width, |it| ribbon::picture(it, report, answer, !has_violation));
-    let chart = section(header.width, |it| chart(it, report));
-
-    let limits = if is_story { [usize::MAX, STORY_LINES] } else { [screen; 2] };
-    for (picture, limit) in [replicas, chart].into_iter().zip(limits) {
-        if page.height() + picture.height() + end.height() <= limit {
+    let mut add_picture = |lines: usize, draw: &dyn Fn(&mut Page)| {
+        let mut picture = Page::new(header.width);
+        draw(&mut picture);
+        picture.end_paragraph();
+        if is_whole && page.height() + picture.height() + end.height() <= lines {
             page.text += &picture.text;
         }
+    };
+    // The answer to a lab's question would repeat its finding, and the chart is about outages.
+    let has_violation = explained.iter().any(|finding| !finding.violations.is_empty());
+    add_picture(if is_story { usize::MAX } else { screen }, &|it| {
+        ribbon::picture(it, report, answer, !has_violation)
+    });
+    if !has_violation {
+        add_picture(if is_story { STORY_LINES } else { screen }, &|it| chart(it, report));
     }
 
     page.text += &end.text;
@@ -107,13 +113,6 @@ fn explained(findings: &[Finding]) -> Vec<&Finding> {
         explained.extend(findings.iter().find(|finding| finding.severity == Severity::Outage));
     }
     explained
-}
-
-fn section(width: usize, write: impl FnOnce(&mut Page)) -> Page {
-    let mut page = Page::new(width);
-    write(&mut page);
-    page.end_paragraph();
-    page
 }
 
 fn chart(page: &mut Page, report: &RunReport) {

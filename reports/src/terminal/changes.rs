@@ -68,9 +68,19 @@ impl Timeline {
         without_middle(self.blocks.into_iter().map(block).collect(), MAX_LINES)
     }
 
+    /// Returns true if all rows but the minor ones fit into this many lines.
+    pub fn fits(&self, lines: usize) -> bool {
+        selection::fits(&self.major_rows(), lines)
+    }
+
     /// Returns the rows that matter most, in at most this many lines.
     pub fn within(self, lines: usize) -> String {
-        selection::within(&self.blocks.concat(), lines)
+        let all = self.blocks.concat();
+        selection::within(&if selection::fits(&all, lines) { all } else { self.major_rows() }, lines)
+    }
+
+    fn major_rows(&self) -> Vec<Row> {
+        self.blocks.iter().flatten().filter(|row| row.rank != Rank::Minor).cloned().collect()
     }
 }
 

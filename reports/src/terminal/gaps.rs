@@ -6,7 +6,7 @@ use account::ledger::{Reader, Unread, UnreadReason};
 use account::logged_errors::LoggedErrors;
 use account::plain::thousands;
 use account::scope::{IdleClient, Unapplied, UnappliedFault};
-use account::{MirrorReport, RunReport, condense};
+use account::{MirrorReport, ProblemKind, RunReport, condense};
 
 /// The largest number of sentences of one kind.
 const MAX_SENTENCES: usize = 4;
@@ -16,12 +16,13 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
         let subject = if count == 1 { "message was" } else { "messages were" };
         format!("{} {subject} not checked, because {}.", thousands(count), why.reason())
     });
+    let has_idle_finding = report.unsettled.problems.iter().any(|it| it.kind == ProblemKind::IdleClients);
     let mut kinds: [Vec<String>; 10] = [
         set_aside(&report.unsettled.set_aside).into_iter().collect(),
         unchecked.collect(),
         report.ledger.unread.iter().map(unread).collect(),
         report.mirrors.iter().filter_map(behind).collect(),
-        report.scope.idle.iter().map(idle).collect(),
+        report.scope.idle.iter().filter(|_| !has_idle_finding).map(idle).collect(),
         faults(&report.scope.unapplied_faults),
         report.scope.withheld_faults.lines().iter().map(|line| format!("{line}.")).collect(),
         report.scope.kafka_errors.iter().map(LoggedErrors::sentence).collect(),

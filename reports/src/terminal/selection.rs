@@ -20,11 +20,12 @@ const EFFECT_SECONDS: f64 = 1.0;
 pub(super) enum Rank {
     /// A step that a finding needs, or one that has failed.
     Cause,
-    /// A change of what a finding concerns, shortly before it.
+    /// What may have led to a finding: a change of what it concerns, shortly before it.
     Lead,
     Step,
     Output,
     Change,
+    /// An expectation that has held, or a line of a client's log. It is shown only if everything fits.
     Minor,
 }
 
@@ -79,6 +80,7 @@ impl<'a> Relevance<'a> {
         match entry.kind {
             EntryKind::FailedStep if entry.tone == Tone::Bad => Rank::Cause,
             EntryKind::Step(_) if self.leads.iter().any(|lead| lead.is_cause(entry)) => Rank::Cause,
+            EntryKind::Step(_) if self.leads.iter().any(|lead| lead.may_need(entry)) => Rank::Lead,
             EntryKind::Step(_) | EntryKind::FailedStep => Rank::Step,
             _ if self.leads.iter().any(|lead| lead.has(entry)) => Rank::Lead,
             _ => Rank::Change,
@@ -95,6 +97,11 @@ impl Lead<'_> {
         self.finding.cause_seconds.iter().any(|at| (at - step.at_seconds).abs() < CausingStep::ROUNDING)
     }
 
+    /// Without a rerun, any step of that time is worth a look.
+    fn may_need(&self, step: &TimelineEntry) -> bool {
+        self.finding.cause.is_none() && self.seconds.contains(&step.at_seconds)
+    }
+
     fn has(&self, change: &TimelineEntry) -> bool {
         let is_fencing = change.kind == EntryKind::Node(NodeChange::Fenced);
         let matters = |word: &str| {
@@ -104,9 +111,13 @@ impl Lead<'_> {
     }
 }
 
+pub(super) fn fits(rows: &[Row], lines: usize) -> bool {
+    rows.iter().map(Row::height).sum::<usize>() <= lines
+}
+
 /// Returns as many rows as fit into `lines`, rank by rank, and a line that counts the others.
 pub(super) fn within(rows: &[Row], lines: usize) -> String {
-    if rows.iter().map(Row::height).sum::<usize>() <= lines {
+    if fits(rows, lines) {
         return rows.iter().map(|row| row.text.as_str()).collect();
     }
 

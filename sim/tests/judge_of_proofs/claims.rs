@@ -81,7 +81,7 @@ pub fn read(text: &str) -> Result<Claims, String> {
     Ok(Claims { all, sets_later_faults_aside, triggers })
 }
 
-fn steps_in(sentence: &str) -> Steps {
+pub fn steps_in(sentence: &str) -> Steps {
     STEP.captures_iter(sentence).map(|found| found[1].parse().unwrap()).collect()
 }
 

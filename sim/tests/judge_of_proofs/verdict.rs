@@ -61,26 +61,34 @@ pub fn judge(table: &mut Table, json: &Value, text: &str) -> Judgement {
     judgement
 }
 
-/// Each printed sentence must be one that has been judged. In an outage's block, it must be about that outage.
+/// Each printed cause must name the steps of the proof that has been judged, and each further sentence must be of a proof.
 fn judge_printed_sentences(judgement: &mut Judgement, json: &Value, text: &str) {
-    let others: Vec<&Value> = list(&json["violations"]).iter().chain([json]).collect();
-    let mut owners = others.clone();
-    let mut that_step = "";
-    for line in text.lines() {
-        if let Some(summary) = line.strip_prefix("Outage: ").and_then(|it| it.strip_suffix('.')) {
-            owners = list(&json["outages"]).iter().filter(|it| it["summary"] == summary).collect();
-        } else if !line.starts_with(' ') {
-            owners.clone_from(&others);
-        }
+    let mut proofs = Vec::new();
+    for finding in list(&json["findings"]) {
+        let first = |key: &str| Some(&json[key][finding[key][0].as_u64()? as usize]);
+        let proof = &first("outages").or(first("violations")).unwrap_or(json)["proof"];
+        proofs.extend(proof["text"].as_str());
 
-        let line = line.trim();
-        if let Some(step) = line.strip_prefix("because of ").or(line.strip_prefix("Why: ")) {
-            that_step = step;
+        let Some(cause) = finding["cause"].as_str() else { continue };
+        let needed: Steps =
+            list(&proof["faults"]).iter().map(|it| number(&it["step"]["index"]) as usize).collect();
+        let named = claims::steps_in(cause);
+        if !(named == needed || named.is_subset(&needed) && cause.contains(" more steps")) {
+            judgement.objections.push(Objection { rule: PRINTED, detail: cause.to_owned() });
         }
-        let sentence = line.replace("that step.", that_step);
-        let is_in = |owner: &&Value| owner["proof"]["text"].as_str().is_some_and(|it| it.contains(&sentence));
-        if OPENING.find(line).is_some_and(|found| found.start() == 0) && !owners.iter().any(is_in) {
-            judgement.objections.push(Objection { rule: PRINTED, detail: sentence });
+    }
+
+    let is_cause = |printed: &str| list(&json["findings"]).iter().any(|it| it["cause"] == printed);
+    for line in text.lines().map(str::trim) {
+        let is_known = match line.strip_prefix("cause: ") {
+            Some(cause) => is_cause(cause),
+            None => {
+                OPENING.find(line).is_none_or(|it| it.start() > 0)
+                    || proofs.iter().any(|it| it.contains(line))
+            }
+        };
+        if !is_known {
+            judgement.objections.push(Objection { rule: PRINTED, detail: line.to_owned() });
         }
     }
 }
@@ -116,7 +124,7 @@ impl Case<'_> {
     fn judge_silence(&mut self, text: &str) {
         let is_printed = match self.symptom {
             Symptom::Outage(outage) => {
-                text.contains(&format!("Outage: {}", outage["summary"].as_str().unwrap()))
+                text.contains(&format!("outage: {}", outage["summary"].as_str().unwrap()))
             }
             Symptom::Finding(_) | Symptom::Verdict => true,
         };
