@@ -242,6 +242,8 @@ impl ViolationReport {
 pub struct ExplanationReport {
     /// What happened, in one or two sentences.
     pub summary: String,
+    /// The time at which a lost message went, which a checker may see only at the end of the run.
+    pub lost_at_seconds: Option<f64>,
     /// The key events in chronological order.
     pub rows: Vec<KeyEventRow>,
     /// A change that would have prevented the violation.

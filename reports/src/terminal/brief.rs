@@ -19,7 +19,7 @@ const LINES_PER_FINDING: usize = 16;
 /// The lines within which a scenario with notes gets the chart of its rates.
 const STORY_LINES: usize = 60;
 /// The timeline keeps this many lines, however long the rest is.
-const MIN_TIMELINE_LINES: usize = 5;
+const MIN_TIMELINE_LINES: usize = 4;
 
 /// The most findings that are explained, and the most of which the claim is shown.
 const MAX_EXPLAINED: usize = 3;
@@ -58,19 +58,29 @@ fn layout(report: &RunReport) -> Option<String> {
 
 /// Adds everything after the header.
 pub(super) fn render(header: &Page, report: &RunReport, answer: Option<&Answer>) -> Page {
-    let findings = report.findings();
+    let mut findings = report.findings();
     let is_story = changes::has_notes(report);
-    let mut explained = explained(&findings);
-    let mut end = ending(header.width, report, &findings, &explained);
+    let screen =
+        |explained: &[&Finding]| SCREEN_LINES + LINES_PER_FINDING * explained.len().saturating_sub(1);
 
-    // An outage that has broken nothing is not worth a second screen.
-    let needed = header.height() + MIN_TIMELINE_LINES + 1 + end.height();
-    if !is_story && report.verdict == Verdict::Pass && needed > SCREEN_LINES {
+    let first_choice = explained(&findings);
+    let height = ending(header.width, report, &findings, &first_choice).height();
+    let is_crowded = !is_story && header.height() + MIN_TIMELINE_LINES + 1 + height > screen(&first_choice);
+
+    // Where lines are scarce, a fix matters more than how to accept the finding, and a mere outage is only counted.
+    if is_crowded {
+        findings
+            .iter_mut()
+            .filter(|it| it.fix.is_some() && it.problem.is_none())
+            .for_each(|it| it.help = None);
+    }
+    let mut explained = explained(&findings);
+    if is_crowded && report.verdict == Verdict::Pass {
         explained.retain(|finding| finding.severity != Severity::Outage);
-        end = ending(header.width, report, &findings, &explained);
     }
 
-    let screen = SCREEN_LINES + LINES_PER_FINDING * explained.len().saturating_sub(1);
+    let end = ending(header.width, report, &findings, &explained);
+    let screen = screen(&explained);
     let room = screen.saturating_sub(header.height() + 1 + end.height()).max(MIN_TIMELINE_LINES);
     let timeline = Timeline::new(report, &explained, header.width);
 

@@ -125,14 +125,14 @@ fn note(note: &TimelineEntry, previous_seconds: f64, width: usize) -> Row {
         &note.text,
         style_of(note.tone),
     );
-    Row { text: page.text, rank: Rank::Step, is_step: false }
+    Row { text: page.text, rank: Rank::Step, is_step: false, distance: f64::INFINITY }
 }
 
 fn output(entries: &[TimelineEntry], width: usize) -> Row {
     let mut page = Page::new(width);
     command_output(&mut page, &Vec::from_iter(entries.iter().map(|entry| entry.text.clone())));
     let text = without_middle(page.text.split_inclusive('\n').map(str::to_owned).collect(), MAX_OUTPUT_LINES);
-    Row { text, rank: Rank::Output, is_step: false }
+    Row { text, rank: Rank::Output, is_step: false, distance: f64::INFINITY }
 }
 
 fn rows(report: &RunReport, entries: &[TimelineEntry], relevance: &Relevance<'_>, width: usize) -> Vec<Row> {
@@ -149,7 +149,8 @@ fn rows(report: &RunReport, entries: &[TimelineEntry], relevance: &Relevance<'_>
 
         let is_minor = is_met_expectation(&entry) || entry.kind == EntryKind::ClientWarning;
         let rank = if is_minor { Rank::Minor } else { relevance.rank(&entry) };
-        Row { text: page.text, rank, is_step: matches!(entry.kind, EntryKind::Step(_)) }
+        let is_step = matches!(entry.kind, EntryKind::Step(_));
+        Row { text: page.text, rank, is_step, distance: relevance.distance(&entry) }
     };
     merged(entries, &|partition| relevance.concerns(partition)).into_iter().map(row).collect()
 }

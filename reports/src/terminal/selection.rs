@@ -35,6 +35,8 @@ pub(super) struct Row {
     pub text: String,
     pub rank: Rank,
     pub is_step: bool,
+    /// The seconds between it and the nearest finding.
+    pub distance: f64,
 }
 
 impl Row {
@@ -50,6 +52,8 @@ pub(super) struct Relevance<'a> {
 
 struct Lead<'a> {
     finding: &'a Finding,
+    /// When the harm began.
+    onset: f64,
     seconds: RangeInclusive<f64>,
     /// The words of its cause, among which are the nodes that the steps have hit.
     cause: BTreeSet<&'a str>,
@@ -59,12 +63,14 @@ impl<'a> Relevance<'a> {
     pub fn new(report: &RunReport, findings: &[&'a Finding]) -> Relevance<'a> {
         let lead = |finding: &&'a Finding| {
             let first_cause = finding.cause_seconds.iter().copied().reduce(f64::min);
-            let end_of_outage = finding.outages.first().map(|index| report.outages[*index].to_seconds);
-            let start = first_cause.unwrap_or(finding.at_seconds - LEAD_SECONDS);
-            let end = end_of_outage.unwrap_or(finding.at_seconds) + EFFECT_SECONDS;
+            let outage = finding.outages.first().map(|index| &report.outages[*index]);
+            let onset = outage.map_or(finding.at_seconds, |outage| outage.from_seconds);
+            let start = first_cause.unwrap_or(onset - LEAD_SECONDS);
+            let end = outage.map_or(finding.at_seconds, |outage| outage.to_seconds) + EFFECT_SECONDS;
 
             Lead {
                 finding,
+                onset,
                 seconds: start..=end,
                 cause: finding.cause.iter().flat_map(|it| words(it)).collect(),
             }
@@ -74,6 +80,10 @@ impl<'a> Relevance<'a> {
 
     pub fn concerns(&self, name: &str) -> bool {
         self.leads.iter().any(|lead| lead.concerns(name))
+    }
+
+    pub fn distance(&self, entry: &TimelineEntry) -> f64 {
+        self.leads.iter().map(|lead| (lead.onset - entry.at_seconds).abs()).fold(f64::INFINITY, f64::min)
     }
 
     pub fn rank(&self, entry: &TimelineEntry) -> Rank {
@@ -107,7 +117,9 @@ impl Lead<'_> {
         let matters = |word: &str| {
             self.concerns(word) || (is_fencing && word.contains('-') && self.cause.contains(word))
         };
-        self.seconds.contains(&change.at_seconds) && words(&change.text).chain([&*change.actor]).any(matters)
+        change.tone != Tone::Good
+            && self.seconds.contains(&change.at_seconds)
+            && words(&change.text).chain([&*change.actor]).any(matters)
     }
 }
 
@@ -131,9 +143,8 @@ pub(super) fn within(rows: &[Row], lines: usize) -> String {
         if rank > Rank::Lead && height > 2 * room && is_kept.contains(&true) {
             continue;
         }
-        // The changes just before a finding say most about it.
         if rank == Rank::Lead {
-            indexes.reverse();
+            indexes.sort_by(|a, b| rows[*a].distance.total_cmp(&rows[*b].distance));
         }
         for index in indexes {
             let Some(rest) = room.checked_sub(rows[index].height()) else { break };
@@ -167,6 +178,7 @@ mod tests {
             text: format!("{index}\n"),
             rank: *rank,
             is_step: matches!(rank, Rank::Cause | Rank::Step),
+            distance: (ranks.len() - index) as f64,
         };
         let text = within(&Vec::from_iter(ranks.iter().enumerate().map(row)), lines);
         Vec::from_iter(anstream::adapter::strip_str(&text).to_string().split_whitespace()).join(" ")
@@ -178,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_timeline_keeps_the_causes_and_the_last_changes_before_a_finding() {
+    fn a_long_timeline_keeps_the_causes_and_the_changes_nearest_to_a_finding() {
         let ranks = [&[Rank::Step; 9][..], &[Rank::Cause], &[Rank::Lead; 4], &[Rank::Change; 9]].concat();
 
         assert_eq!(shown(&ranks, 4), "9 12 13 ... 9 more steps and 11 more changes (-v)");

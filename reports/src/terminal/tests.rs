@@ -49,6 +49,7 @@ pub(super) fn report() -> RunReport {
             proof: None,
             analysis: Some(ExplanationReport {
                 summary: String::new(),
+                lost_at_seconds: None,
                 rows: vec![KeyEventRow {
                     at_seconds: 1234.5678,
                     actor: "controller-101".into(),

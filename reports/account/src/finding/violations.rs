@@ -58,13 +58,14 @@ fn of_group(report: &RunReport, group: &Related<'_>) -> Finding {
     let others = || group.members.iter().copied().filter(|member| !std::ptr::eq(*member, first));
     let members = || [first].into_iter().chain(others());
     let summary = first.analysis.as_ref().map(|analysis| &analysis.summary).filter(|it| !it.is_empty());
+    let lost_at = first.analysis.as_ref().and_then(|analysis| analysis.lost_at_seconds);
     let evidence = first.evidence.as_ref().filter(|_| first.is_loss());
 
     let finding = Finding {
         rule: first.name.clone(),
         claim: counted.unwrap_or_else(|| first.claim.clone()),
         check: Some(check),
-        at_seconds: first.at_seconds,
+        at_seconds: members().map(|it| it.at_seconds).chain(lost_at).fold(f64::INFINITY, f64::min),
         subjects: group.findings.iter().map(|violation| violation.subject.clone()).collect(),
         what: summary.or(evidence).unwrap_or(&first.explanation).clone(),
         fix: members().find_map(|it| blame::fix_of_violation(it.analysis.as_ref()?.remedy.as_ref()?)),

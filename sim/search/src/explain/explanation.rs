@@ -28,6 +28,7 @@ pub struct Context<'a> {
 pub struct Explanation {
     /// One or two sentences.
     pub summary: String,
+    pub lost_at_seconds: Option<f64>,
     /// At most five sentences.
     pub text: String,
     /// In chronological order.
@@ -58,7 +59,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
         };
         let text = sequel.map_or_else(|| violation.text.clone(), |it| format!("{} {it}", violation.text));
         let rows = context.rows(shown.collect(), faults, 0);
-        return Explanation { summary: violation.text.clone(), text, rows };
+        return Explanation { summary: violation.text.clone(), lost_at_seconds: None, text, rows };
     };
     // The record's life is more informative than the checker's statement that it is missing.
     let own =
@@ -66,6 +67,9 @@ pub fn build(context: &Context<'_>) -> Explanation {
     let mut sentences: Vec<String> = own.split_inclusive(". ").map(|it| it.trim().to_owned()).collect();
     let (faults, election) = life.causes(context).unwrap_or_default();
     let summary = life.summarize_loss(context, election.as_ref()).unwrap_or_else(|| violation.text.clone());
+    let gone = election.as_ref().map(|it| it.at).or(life.removals.last().map(|it| it.at));
+    let lost_at_seconds =
+        gone.filter(|_| violation.checker == Checker::LostWrite).map(|at| context.seconds(at));
     let retry =
         life.retried.map(|it| format!("{} {} at {}.", context.name(it), it.text, context.time(it.at)));
     let told = [
@@ -82,7 +86,12 @@ pub fn build(context: &Context<'_>) -> Explanation {
         [single.into_iter().flatten().collect(), life.copies, life.removals, life.changes].concat();
     shown.retain(|fact| fact.at <= context.found_at);
     shown.sort_by_key(|fact| fact.at);
-    Explanation { summary, text: sentences.join(" "), rows: context.rows(shown, faults, MAX_ROWS / 2) }
+    Explanation {
+        summary,
+        lost_at_seconds,
+        text: sentences.join(" "),
+        rows: context.rows(shown, faults, MAX_ROWS / 2),
+    }
 }
 
 /// Returns a further sentence for a partition with two owners: who took it last, and when.
@@ -97,6 +106,7 @@ fn last_owners(context: &Context<'_>, facts: &[Fact]) -> Option<String> {
 
 /// The election of a leader that lacked a record.
 struct Election {
+    at: SimTime,
     broker: i32,
     is_unclean: bool,
     sentence: String,
@@ -200,6 +210,7 @@ impl<'a> Life<'a> {
         let followers: Vec<ProcId> = self.copies.iter().map(|it| it.proc).collect();
         let faults = history.behind_loss((*cluster, leaders), &record, &followers, gone);
         let election = successor.map(|term| Election {
+            at: term.at,
             broker: term.broker,
             is_unclean: leaders.is_unclean(term),
             sentence: leaders.describe(term, context.origin),

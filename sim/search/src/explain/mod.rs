@@ -59,7 +59,9 @@ pub(crate) fn explain(
         let violation = &mut report.violations[index];
         violation.explanation = scenario.secrets.hide_known(&explanation.text).into_owned();
         let summary = scenario.secrets.hide_known(&explanation.summary).into_owned();
-        violation.analysis = Some(ExplanationReport { summary, rows: explanation.rows, remedy: None });
+        let lost_at_seconds = explanation.lost_at_seconds;
+        violation.analysis =
+            Some(ExplanationReport { summary, lost_at_seconds, rows: explanation.rows, remedy: None });
     }
     Ok(())
 }
