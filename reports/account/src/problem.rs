@@ -10,6 +10,14 @@ pub struct Problem {
     pub reason: String,
 }
 
+impl Problem {
+    /// Returns the index of the violation that the scenario does not allow.
+    pub(crate) fn violation(&self) -> Option<usize> {
+        let ProblemKind::Mismatch(Mismatch::Unexpected(index)) = self.kind else { return None };
+        Some(index)
+    }
+}
+
 /// A report lists its problems in the order of these kinds, so the first one is the reason for its verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProblemKind {

@@ -1,6 +1,8 @@
-//! Groups the findings that describe one event. A single loss fires several checkers, often on several partitions.
+//! Groups the violations that describe one event. A single loss fires several checkers, often on several partitions.
 
-use crate::{RunReport, ViolationReport};
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Problem, RunReport, ViolationReport};
 
 /// The checkers that report a loss, the most direct first.
 const LOSSES: [&str; 3] = ["lost-write", "NoCommittedRecordLost", "LeaderCompleteness"];
@@ -15,11 +17,11 @@ const EFFECTS_OF_LOSS: [&str; 7] = [
     "LeaderCandidateCompleteness",
 ];
 
-/// Findings of one checker with one cause.
+/// The violations of one event.
 pub struct Related<'a> {
-    /// One for each subject; never empty.
-    pub findings: Vec<&'a ViolationReport>,
-    /// Those, and the findings of the other checkers that report the same event.
+    /// The most direct one for each subject; never empty.
+    pub primaries: Vec<&'a ViolationReport>,
+    /// Those, and the violations of the other checkers that report the same event.
     pub members: Vec<&'a ViolationReport>,
 }
 
@@ -28,9 +30,16 @@ impl ViolationReport {
         LOSSES.contains(&self.name.as_str())
     }
 
-    /// Returns the finding among `all` that names the same event most directly, which may be this one. A broken guarantee
-    /// is never represented by an exempt finding.
+    /// Returns the violation among `all` that names the same event most directly, which may be this one. A broken guarantee
+    /// is never represented by an exempt violation.
     pub fn primary<'a>(&'a self, all: &'a [ViolationReport]) -> &'a ViolationReport {
+        self.primary_among(all.iter())
+    }
+
+    fn primary_among<'a>(
+        &'a self,
+        all: impl Iterator<Item = &'a ViolationReport> + Clone,
+    ) -> &'a ViolationReport {
         if !self.is_loss() && !EFFECTS_OF_LOSS.contains(&self.name.as_str()) {
             return self;
         }
@@ -38,39 +47,52 @@ impl ViolationReport {
             (&other.subject, other.guaranteed, &other.reason)
                 == (&self.subject, self.guaranteed, &self.reason)
         };
-        let named = |name: &&str| all.iter().find(|other| other.name == *name && is_same_event(other));
+        let named = |name: &&str| all.clone().find(|other| other.name == *name && is_same_event(other));
         LOSSES.iter().find_map(named).unwrap_or(self)
     }
 }
 
-/// Groups the findings of a run. Broken guarantees come first.
+/// Groups the violations of a run. Broken guarantees come first.
 pub fn grouped(report: &RunReport) -> Vec<Related<'_>> {
+    let mut by_subject: BTreeMap<&str, Vec<&ViolationReport>> = BTreeMap::new();
+    for violation in &report.violations {
+        by_subject.entry(&violation.subject).or_default().push(violation);
+    }
+    let forbidden = BTreeSet::from_iter(report.unsettled.problems.iter().filter_map(Problem::violation));
+    let is_forbidden =
+        |it: &ViolationReport| report.violations.element_offset(it).is_some_and(|at| forbidden.contains(&at));
+
     let mut groups: Vec<Related<'_>> = Vec::new();
-    for finding in &report.violations {
-        let primary = finding.primary(&report.violations);
+    for violation in &report.violations {
+        let primary = violation.primary_among(by_subject[&*violation.subject].iter().copied());
+
         // Two programs can make different mistakes with the same effect, and each invariant has its own condition.
         let stands_alone = report.programs.contains_key(&primary.subject) || primary.invariant().is_some();
-        let known =
-            groups.iter().position(|group| !stands_alone && has_same_cause(group.findings[0], primary));
-        let index = known.unwrap_or_else(|| {
-            groups.push(Related { findings: Vec::new(), members: Vec::new() });
+        let is_own = |group: &Related<'_>| {
+            let first = group.primaries[0];
+            !stands_alone && has_same_cause(first, primary) && is_forbidden(first) == is_forbidden(primary)
+        };
+        let index = groups.iter().position(is_own).unwrap_or_else(|| {
+            groups.push(Related { primaries: Vec::new(), members: Vec::new() });
             groups.len() - 1
         });
+
         let group = &mut groups[index];
-        if !group.findings.iter().any(|known| std::ptr::eq(*known, primary)) {
-            group.findings.push(primary);
+        if !group.primaries.iter().any(|known| std::ptr::eq(*known, primary)) {
+            group.primaries.push(primary);
         }
-        group.members.push(finding);
+        group.members.push(violation);
     }
-    groups.sort_by_key(|group| !group.findings[0].guaranteed);
+    groups.sort_by_key(|group| !group.primaries[0].guaranteed);
     groups
 }
 
 fn has_same_cause<'a>(one: &'a ViolationReport, other: &'a ViolationReport) -> bool {
-    // The group gets the proof of its first finding, which must hold for all.
-    let faults = |finding: &'a ViolationReport| finding.proof.as_ref().map(|proof| &proof.faults);
-    (&one.name, one.guaranteed, &one.reason) == (&other.name, other.guaranteed, &other.reason)
-        && faults(one) == faults(other)
+    // The group gets the proof of its first violation, which must hold for all.
+    let key = |it: &'a ViolationReport| {
+        (&it.name, it.guaranteed, it.is_expected, &it.reason, it.proof.as_ref().map(|proof| &proof.faults))
+    };
+    key(one) == key(other)
 }
 
 #[cfg(test)]

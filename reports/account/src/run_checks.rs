@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Check, Finding, InvariantKind, InvariantReport, InvariantStatus, Mismatch, Problem, ProblemKind,
-    ProgramWarning, Remark, RunReport, Severity, StepReport, Verdict,
+    Check, Finding, InvariantKind, InvariantReport, InvariantStatus, Problem, ProblemKind, ProgramWarning,
+    Remark, RunReport, Severity, StepReport, Verdict,
 };
 
 const ENDED_EARLY: &str = "the run ended before its last step";
@@ -82,7 +82,7 @@ impl RunReport {
     }
 
     /// Returns true if the run may have ended before the fault that matters, or before the first measurement.
-    fn has_ended_early(&self) -> bool {
+    pub(crate) fn has_ended_early(&self) -> bool {
         self.ending().is_some() && !self.steps.iter().all(|step| step.held == Some(true) || step.is_set_aside)
     }
 }
@@ -115,15 +115,17 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport, findings: &[F
         Some(false) => {
             // A what-if goes on after a step that does not hold, and only the first one is a finding.
             let is_first = report.steps.iter().position(StepReport::fails_run) == Some(index);
-            let is_own = |it: &&Finding| {
-                matches!(problem_kind(report, it), Some(ProblemKind::End(Verdict::Expectation)))
-            };
+            let is_own = |it: &&Finding| matches!(problem_kind(report, it), Some(ProblemKind::End(verdict)) if *verdict != Verdict::Nondeterministic);
             let remark = match findings.iter().find(is_own).filter(|_| is_first) {
                 Some(finding) => report.remark(finding),
                 None => Remark {
                     line: step.line.max(1),
+                    detail: step.detail.clone(),
                     reproduce: report.reproduce.clone(),
-                    ..Remark::new(Verdict::Expectation.name(), &step.detail)
+                    ..Remark::new(
+                        Verdict::Expectation.name(),
+                        format!("step {} does not hold: {text}", step.index),
+                    )
                 },
             };
             report.failed(&name, Verdict::Expectation, vec![remark])
@@ -134,7 +136,8 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport, findings: &[F
 fn invariant_check(report: &RunReport, invariant: &InvariantReport, findings: &[Finding]) -> Check {
     let name = crate::invariant_title(&invariant.name, 0);
     let is_own = |index: &usize| report.violations[*index].invariant() == Some(&invariant.name);
-    let is_forbidden = report.unsettled.problems.iter().filter_map(unexpected).any(|index| is_own(&index));
+    let is_forbidden =
+        report.unsettled.problems.iter().filter_map(Problem::violation).any(|index| is_own(&index));
     let is_unmeasured = |finding: &Finding| matches!(problem_kind(report, finding), Some(ProblemKind::UnmeasuredInvariant(index)) if report.invariants[*index] == *invariant);
     let failed = |verdict: Verdict| {
         let own = findings.iter().filter(|it| it.violations.iter().any(is_own) || is_unmeasured(it));
@@ -155,19 +158,13 @@ fn invariant_check(report: &RunReport, invariant: &InvariantReport, findings: &[
     }
 }
 
-/// Returns the index of the violation that a problem is about.
-fn unexpected(problem: &Problem) -> Option<usize> {
-    let ProblemKind::Mismatch(Mismatch::Unexpected(index)) = problem.kind else { return None };
-    Some(index)
-}
-
 fn problem_kind<'a>(report: &'a RunReport, finding: &Finding) -> Option<&'a ProblemKind> {
     Some(&report.unsettled.problems[finding.problem?].kind)
 }
 
 fn checkers_check(report: &RunReport, findings: &[Finding]) -> Check {
     const NAME: &str = "checkers";
-    let forbidden = report.unsettled.problems.iter().filter_map(unexpected);
+    let forbidden = report.unsettled.problems.iter().filter_map(Problem::violation);
     let of_checkers =
         BTreeSet::from_iter(forbidden.filter(|it| report.invariant_of(&report.violations[*it]).is_none()));
     let is_own = |finding: &&Finding| {

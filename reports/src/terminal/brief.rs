@@ -4,7 +4,7 @@
 //! and pictures are drawn only if the timeline is whole. A scenario with notes tells a story, so none of it is cut.
 
 use account::plain::counted;
-use account::{Answer, EntryKind, Finding, RunReport, Severity, Verdict};
+use account::{Answer, EntryKind, Finding, RunReport, Severity, Unproved, Verdict};
 
 use super::changes::{self, Timeline};
 use super::{
@@ -148,7 +148,7 @@ fn ending(width: usize, report: &RunReport, findings: &[Finding], explained: &[&
     outages::count_others(&mut page, report, explained);
     outages::unseen(&mut page, report);
     invariants::conclude(&mut page, report, Verbosity::Normal);
-    if explained.iter().any(|finding| finding.cause.is_none()) {
+    if report.unproved == Some(Unproved::Budget) || explained.iter().any(|finding| finding.cause.is_none()) {
         proofs::why_unproved(&mut page, report);
     }
     verdict::advice(&mut page, report);

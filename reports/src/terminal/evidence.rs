@@ -62,7 +62,7 @@ fn violations<'a>(
             continue;
         }
 
-        let has_title = position > 0 || finding.rule != violation.name;
+        let has_title = position > 0 || !finding.outages.is_empty();
         if has_title {
             wrapped(page, "  ", "    ", &title(report, violation), BOLD);
         }

@@ -10,7 +10,7 @@ const UNREACHED: &str = "A sweep fails if none of its runs reaches a \"sometimes
 
 pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity) {
     if report.verdict != Verdict::Pass {
-        // Any other report has them among its findings.
+        // A report that is not quiet has the broken ones among its findings.
         if verbosity == Verbosity::Quiet {
             other_failures(page, report);
         }

@@ -36,18 +36,24 @@ fn cause(proof: &Proof) -> Option<String> {
         return has_faults.then(|| "none of the faults; it also happens without them".to_owned());
     }
 
-    let rest = match (needs.len(), &needs[0].seen) {
-        (1, Seen::Shortened(seconds)) => format!("; otherwise {seconds:.1} s remain"),
-        (1, Seen::OnlyWait(seconds)) => format!("; otherwise only a wait of {seconds:.1} s remains"),
-        (1, _) => String::new(),
-        (2, _) => "; it needs both".to_owned(),
-        _ => "; it needs each of them".to_owned(),
+    let need = match needs.len() {
+        1 => "",
+        2 => "; it needs both",
+        _ => "; it needs each of them",
+    };
+    let rest = match needs[0].seen {
+        Seen::Shortened(seconds) => format!("; otherwise {seconds:.1} s remain"),
+        Seen::OnlyWait(seconds) => format!("; otherwise only a wait of {seconds:.1} s remains"),
+        Seen::OtherMessages(count) => {
+            format!("; otherwise it hits {}", plain::counted(count, "other message"))
+        }
+        _ => String::new(),
     };
     let aside = if proof.needs_later_faults_aside(&needs) { ", with the later faults left out" } else { "" };
     needs.sort_by_key(|need| need.without.first().copied());
 
     let named = needs.iter().map(|need| any_of(proof, need)).collect();
-    Some(plain::list(&shortened(named)) + aside + &rest)
+    Some(plain::list(&shortened(named)) + aside + need + &rest)
 }
 
 /// Names the steps of which a symptom needs at least one.

@@ -1,24 +1,38 @@
 //! The findings of a run's problems that no checker reports, such as an unmet expectation.
 
 use super::{Finding, Severity};
-use crate::{Mismatch, Problem, ProblemKind, RunReport, Verdict, outage};
+use crate::{InvariantOutcome, InvariantReport, Mismatch, Problem, ProblemKind, RunReport, Verdict, outage};
 
 pub(super) fn findings(report: &RunReport) -> Vec<Finding> {
     let problems = report.unsettled.problems.iter().enumerate();
-    problems
-        .filter_map(|(index, it)| Some(Finding { problem: Some(index), ..finding(report, it)? }))
-        .collect()
+    let of_problems =
+        problems.filter_map(|(index, it)| Some(Finding { problem: Some(index), ..finding(report, it)? }));
+
+    // That a failure has left invariants open is no news.
+    let is_open = |it: &&InvariantReport| {
+        matches!(it.outcome, InvariantOutcome::Undecided { .. }) && !report.has_ended_early()
+    };
+    let of_invariants = report.invariants.iter().filter(is_open).map(|invariant| Finding {
+        severity: Severity::Undecided,
+        rule: Verdict::Undecided.name().to_owned(),
+        claim: format!("\"{}\" {}", invariant.name, invariant.result()),
+        line: Some(invariant.line).filter(|line| *line > 0),
+        at_seconds: report.virtual_seconds,
+        ..Finding::default()
+    });
+    of_problems.chain(of_invariants).collect()
 }
 
 /// Returns the index of the first problem that a finding has, which is its place among the errors.
 pub(super) fn first_of(report: &RunReport, finding: &Finding) -> Option<usize> {
-    let is_own = |problem: &Problem| matches!(problem.kind, ProblemKind::Mismatch(Mismatch::Unexpected(index)) if finding.violations.contains(&index));
+    let is_own =
+        |problem: &Problem| problem.violation().is_some_and(|index| finding.violations.contains(&index));
     finding.problem.or_else(|| report.unsettled.problems.iter().position(is_own))
 }
 
 fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
     let (claim, rest) = problem.reason.split_once('\n').unwrap_or((&problem.reason, ""));
-    let plain = |verdict: Verdict| Finding {
+    let bare = |verdict: Verdict| Finding {
         severity: if verdict.is_failure() { Severity::Error } else { Severity::Undecided },
         rule: verdict.name().to_owned(),
         claim: claim.trim_end_matches(['.', ':']).to_owned(),
@@ -32,32 +46,32 @@ fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
             return None;
         }
         ProblemKind::End(verdict @ (Verdict::Expectation | Verdict::Liveness)) => {
-            ending(report, plain(verdict))
+            ending(report, bare(verdict))
         }
-        ProblemKind::End(verdict) => plain(verdict),
-        ProblemKind::Mismatch(Mismatch::Missing(_) | Mismatch::Loss) => plain(Verdict::Violation),
+        ProblemKind::End(verdict) => bare(verdict),
+        ProblemKind::Mismatch(Mismatch::Missing(_) | Mismatch::Loss) => bare(Verdict::Violation),
         ProblemKind::UnmeasuredInvariant(index) => Finding {
             line: Some(report.invariants[index].line).filter(|line| *line > 0),
-            ..plain(Verdict::Expectation)
+            ..bare(Verdict::Expectation)
         },
-        ProblemKind::IdleClients => plain(Verdict::Expectation),
-        ProblemKind::UncheckedMessages => plain(Verdict::Undecided),
+        ProblemKind::IdleClients => bare(Verdict::Expectation),
+        ProblemKind::UncheckedMessages => bare(Verdict::Undecided),
     })
 }
 
 /// Explains the failure that has ended the run.
-fn ending(report: &RunReport, plain: Finding) -> Finding {
+fn ending(report: &RunReport, bare: Finding) -> Finding {
     let unsettled = &report.unsettled;
     let step = report.steps.iter().find(|step| step.fails_run());
-    let own = Some(plain.what.clone()).filter(|what| !what.is_empty());
+    let own = Some(bare.what.clone()).filter(|what| !what.is_empty());
 
     let finding = Finding {
         line: step.map(|step| step.line).filter(|line| *line > 0),
-        at_seconds: step.map_or(plain.at_seconds, |step| step.at_seconds),
+        at_seconds: step.map_or(bare.at_seconds, |step| step.at_seconds),
         subjects: unsettled.causes.iter().filter_map(|cause| cause.actor.clone()).collect(),
         what: Vec::from_iter(own.into_iter().chain(outage::observed(&unsettled.causes))).join("\n"),
         help: unsettled.advice.clone(),
-        ..plain
+        ..bare
     };
     // If the expectation has only come too early, a cause would distract from the advice.
     finding.blamed(report, report.proof.as_ref().filter(|_| !unsettled.would_have_held))

@@ -117,3 +117,29 @@ fn nothing_is_blamed_or_recommended_without_a_rerun() {
     assert!(findings.iter().all(|finding| finding.cause.is_none() && finding.fix.is_none()), "{findings:?}");
     assert_eq!(findings[1].what, "t-0 has no leader.");
 }
+
+#[test]
+fn a_loss_that_the_scenario_allows_is_no_part_of_the_error() {
+    let violations = ["clicks-0", "orders-0"].map(|partition| violation("lost-write", partition));
+    let mut report = RunReport { violations: violations.into(), ..RunReport::default() };
+    let kind = ProblemKind::Mismatch(Mismatch::Unexpected(1));
+    report.unsettled.problems.push(Problem { kind, reason: String::new() });
+
+    let kinds =
+        Vec::from_iter(report.findings().into_iter().map(|finding| (finding.severity, finding.violations)));
+    assert_eq!(kinds, [(Severity::Error, vec![1]), (Severity::Allowed, vec![0])]);
+}
+
+#[test]
+fn an_undecided_invariant_is_a_finding() {
+    let mut report = with_broken_invariant(Watched::Service("shop".to_owned()));
+    report.violations.clear();
+    report.unsettled.problems.clear();
+    report.invariants[0].outcome = InvariantOutcome::Undecided { reason: "its grace is open".to_owned() };
+
+    let finding = &report.findings()[0];
+    assert_eq!(
+        (finding.severity, &*finding.claim),
+        (Severity::Undecided, "\"bound\" is undecided: its grace is open")
+    );
+}

@@ -2,7 +2,7 @@
 //!
 //! An invariant that a loss or an outage has broken is no finding of its own. It joins that of the event.
 
-use super::{Finding, Severity, blame, index_in, outages};
+use super::{Finding, Fix, Severity, blame, index_in, outages};
 use crate::invariant::Watched;
 use crate::plain::{self, thousands};
 use crate::related::{self, Related};
@@ -14,13 +14,15 @@ use crate::{
 /// The seconds after the end of an outage in which a figure over a window, such as a rate, still shows it.
 const AFTERMATH_SECONDS: f64 = 1.0;
 
+const UNSEEN: &str = "unseen";
+
 /// The harms whose number is their claim: the checker, and the words after the count in the singular and the plural.
 const COUNTED_HARMS: [(&str, &str, &str); 5] = [
     ("lost-write", "acknowledged message is lost", "acknowledged messages are lost"),
     ("duplicate", "duplicate is in the log", "duplicates are in the log"),
     ("mirror-duplicate", "record was copied twice", "records were copied twice"),
     ("mirror-skip", "record is missing among the copies", "records are missing among the copies"),
-    ("unseen", "acknowledged message could not be read", "acknowledged messages could not be read"),
+    (UNSEEN, "acknowledged message could not be read", "acknowledged messages could not be read"),
 ];
 
 /// A finding that is being assembled, and the invariants that its event has broken.
@@ -32,29 +34,28 @@ struct Event<'a> {
 pub(super) fn findings(report: &RunReport) -> Vec<Finding> {
     let (of_invariants, of_checkers): (Vec<_>, Vec<_>) = related::grouped(report)
         .into_iter()
-        .partition(|group| report.invariant_of(group.findings[0]).is_some());
+        .partition(|group| report.invariant_of(group.primaries[0]).is_some());
     let event = |group: &Related<'_>| Event { finding: of_group(report, group), broken: Vec::new() };
     let mut events = Vec::from_iter(of_checkers.iter().map(event));
 
     for group in of_invariants {
-        add_invariant(report, group.findings[0], &mut events);
+        add_invariant(report, group.primaries[0], &mut events);
     }
     events.into_iter().map(|event| judged(report, event)).collect()
 }
 
 fn of_group(report: &RunReport, group: &Related<'_>) -> Finding {
-    let first = group.findings[0];
-    let count = group.findings.iter().map(|violation| violation.count).sum();
+    let first = group.primaries[0];
+    let count = group.primaries.iter().map(|violation| violation.count).sum();
     let counted = counted_claim(report, first, count);
 
-    let subjects = match group.findings.len() - 1 {
+    let subjects = match group.primaries.len() - 1 {
         0 => first.subject.clone(),
         others => format!("{} and {others} more", first.subject),
     };
     let times = if counted.is_none() && count > 1 { format!(" ({count} times)") } else { String::new() };
     let check = format!("{} on {subjects}{times}, {}", first.name, first.guarantee());
 
-    // Only the first violations of a run are investigated, and the most direct one is often detected last.
     let others = || group.members.iter().copied().filter(|member| !std::ptr::eq(*member, first));
     let members = || [first].into_iter().chain(others());
     let summary = first.analysis.as_ref().map(|analysis| &analysis.summary).filter(|it| !it.is_empty());
@@ -66,13 +67,17 @@ fn of_group(report: &RunReport, group: &Related<'_>) -> Finding {
         claim: counted.unwrap_or_else(|| first.claim.clone()),
         check: Some(check),
         at_seconds: members().map(|it| it.at_seconds).chain(lost_at).fold(f64::INFINITY, f64::min),
-        subjects: group.findings.iter().map(|violation| violation.subject.clone()).collect(),
+        subjects: group.primaries.iter().map(|violation| violation.subject.clone()).collect(),
         what: summary.or(evidence).unwrap_or(&first.explanation).clone(),
-        fix: members().find_map(|it| blame::fix_of_violation(it.analysis.as_ref()?.remedy.as_ref()?)),
+        fix: fix_of(first),
         violations: members().map(|violation| index_in(&report.violations, violation)).collect(),
         ..Finding::default()
     };
     finding.blamed(report, first.proof.as_ref())
+}
+
+fn fix_of(violation: &ViolationReport) -> Option<Fix> {
+    blame::fix_of_violation(violation.analysis.as_ref()?.remedy.as_ref()?)
 }
 
 fn counted_claim(report: &RunReport, violation: &ViolationReport, count: u64) -> Option<String> {
@@ -87,10 +92,10 @@ fn counted_claim(report: &RunReport, violation: &ViolationReport, count: u64) ->
 fn add_invariant<'a>(report: &'a RunReport, violation: &ViolationReport, events: &mut Vec<Event<'a>>) {
     let invariant = report.invariant_of(violation).expect("the caller has selected the invariants");
     let index = index_in(&report.violations, violation);
-    let own_fix = violation.analysis.as_ref().and_then(|it| blame::fix_of_violation(it.remedy.as_ref()?));
 
     let Some(position) = event_behind(report, invariant, events) else {
-        let finding = Finding { fix: own_fix, violations: vec![index], ..of_invariant(invariant, violation) };
+        let finding =
+            Finding { fix: fix_of(violation), violations: vec![index], ..of_invariant(invariant, violation) };
         events.push(Event { finding: finding.blamed(report, violation.proof.as_ref()), broken: Vec::new() });
         return;
     };
@@ -98,10 +103,12 @@ fn add_invariant<'a>(report: &'a RunReport, violation: &ViolationReport, events:
     let event = &mut events[position];
     if event.broken.is_empty() {
         event.finding.line = Some(invariant.line);
-        event.finding.at_seconds = violation.at_seconds;
+        // An outage is an error only once it has lasted too long, but a loss is one from its start.
+        let is_outage = !event.finding.outages.is_empty();
+        event.finding.at_seconds =
+            if is_outage { violation.at_seconds } else { violation.at_seconds.min(event.finding.at_seconds) };
     }
     event.finding.violations.push(index);
-    event.finding.fix = event.finding.fix.take().or(own_fix);
     event.broken.push(invariant);
 }
 
@@ -187,12 +194,15 @@ fn judged(report: &RunReport, Event { mut finding, broken }: Event<'_>) -> Findi
         }
         _ => None,
     });
+    let has_unchecked_messages =
+        report.unsettled.problems.iter().any(|it| it.kind == ProblemKind::UncheckedMessages);
     let mut violations = finding.violations.iter().map(|index| &report.violations[*index]);
     finding.severity = match objection {
         Some(_) => Severity::Error,
         None if violations.clone().any(|violation| violation.is_expected) => Severity::Expected,
         // The check of real nodes has no list of problems.
         None if violations.any(|violation| violation.guaranteed) => Severity::Error,
+        None if finding.rule == UNSEEN && has_unchecked_messages => Severity::Undecided,
         None => Severity::Allowed,
     };
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use account::{
-    CHECKER, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone, Verdict,
-    ViolationReport, condense,
+    CHECKER, ExplanationReport, PartitionReport, Problem, ProblemKind, ProgramReport, RunReport,
+    TimelineEntry, Tone, Unsettled, Verdict, ViolationReport, condense,
 };
 use broker_core::event::Event;
 use checkers::Detail;
@@ -40,7 +40,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
     findings
         .iter()
         .for_each(|found| timeline.add_finding(now, found, causes.faults_behind(&found.clue).pop()));
-    let (verdict, reason) = verdict(check, &round, &findings);
+    let (verdict, reason, problems) = verdict(check, &round, &findings);
     let report = RunReport {
         clusters: Vec::new(),
         scenario: "check".to_owned(),
@@ -52,7 +52,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
         digest: String::new(),
         verdict,
         reason,
-        unsettled: Default::default(),
+        unsettled: Unsettled { problems, ..Unsettled::default() },
         proof: None,
         unproved: None,
         what_if: None,
@@ -123,7 +123,12 @@ fn take_findings(check: &Check<'_>, round: &mut Round, causes: &ClusterHistory) 
     findings
 }
 
-fn verdict(check: &Check<'_>, round: &Round, findings: &[ProgramFinding]) -> (Verdict, Option<String>) {
+/// Returns the verdict, its reason, and what has failed besides the checkers.
+fn verdict(
+    check: &Check<'_>,
+    round: &Round,
+    findings: &[ProgramFinding],
+) -> (Verdict, Option<String>, Vec<Problem>) {
     let crash = check.cluster.status().into_iter().find_map(|node| match node.phase {
         Phase::Failed(failure @ NodeFailure::Assertion(_)) => Some(format!("{}: {failure}", node.name)),
         _ => None,
@@ -145,11 +150,16 @@ fn verdict(check: &Check<'_>, round: &Round, findings: &[ProgramFinding]) -> (Ve
         of_check(&broken, Verdict::Violation),
         of_check(&problems, Verdict::Expectation),
     ]);
+    let others = [(Verdict::Crash, crash.clone()), (Verdict::Expectation, problems.clone())];
+    let problem = |(verdict, reason): (Verdict, Option<String>)| {
+        Some(Problem { kind: ProblemKind::End(verdict), reason: reason? })
+    };
+
     let reason = match (broken, problems) {
         (Some(broken), Some(problems)) => Some(format!("{broken}\nBesides, {problems}")),
         (broken, problems) => broken.or(problems),
     };
-    (verdict, crash.or(reason))
+    (verdict, crash.or(reason), others.into_iter().filter_map(problem).collect())
 }
 
 fn violation(
