@@ -227,7 +227,9 @@ impl Environment for RealEnvironment<'_> {
             }
             self.check_invariants()?;
             runner.examine_invariants(self);
-            if done(runner, self) {
+            // The runner still has the leaders and ISRs of an earlier snapshot, from before the brokers' absence.
+            let is_stale = self.snapshot.awaits_metadata && self.snapshot.unfenced_brokers.is_some();
+            if !(inputs.metadata && is_stale) && done(runner, self) {
                 return Ok(true);
             }
             if started >= deadline {

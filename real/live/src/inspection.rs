@@ -130,6 +130,8 @@ impl Inspection {
             })
         };
         Snapshot {
+            metadata_offset: None,
+            awaits_metadata: false,
             offsets: offsets.collect(),
             partitions: Some(partitions),
             unfenced_brokers: Some(

@@ -25,8 +25,9 @@ use wire::sans_io::Endpoint;
 use wire::sorted::SortedSet;
 
 use crate::nodes::{NodeState, Nodes};
+use crate::poller::Poller;
 use crate::snapshot::Snapshot;
-use crate::{KafkaError, NodeKind, polling};
+use crate::{KafkaError, NodeKind};
 
 /// Keeps each JVM small, since several share one machine.
 const JVM_OPTIONS: [&str; 4] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
@@ -60,8 +61,8 @@ struct Process {
 pub(crate) struct KafkaNodes {
     nodes: Vec<Node>,
     scenario: Arc<Scenario>,
-    clock: Clock,
     network: Arc<Network>,
+    poller: Poller,
     classpath: String,
     version: String,
     /// Declared last, so that it is removed after the nodes have ended.
@@ -94,8 +95,11 @@ impl KafkaNodes {
                 routes.push((endpoint, node.name.as_str().into(), SocketAddr::from((address, port))));
             }
         }
-        let (network, classpath) = (Arc::new(Network::closed(routes)), format!("{}/libs/*", home.display()));
-        let kafka = KafkaNodes { nodes, scenario: scenario.clone(), clock, network, classpath, version, dir };
+        let network = Arc::new(Network::closed(routes));
+        let poller = Poller::new(scenario.clone(), network.clone(), clock);
+        let classpath = format!("{}/libs/*", home.display());
+        let kafka =
+            KafkaNodes { nodes, scenario: scenario.clone(), network, poller, classpath, version, dir };
         let written = kafka.write_config(scenario, &addresses);
         written.map_err(|error| KafkaError::Io { path: kafka.dir.path().to_owned(), error })?;
         kafka.format()?;
@@ -178,6 +182,7 @@ impl KafkaNodes {
     }
 
     fn launch(&self, name: &str) -> Result<(), KafkaError> {
+        self.poller.mark_stale(name);
         let child = self.spawn_java(&format!("{name}.log"), "kafka.Kafka", &[&self.properties_path(name)])?;
         *self.process(name) = Process { child: Some(child), paused: false };
         Ok(())
@@ -258,6 +263,7 @@ impl Nodes for KafkaNodes {
     }
 
     fn resume(&self, name: &str) -> Result<(), EnvironmentError> {
+        self.poller.mark_stale(name);
         self.signal(name, |child| child.signal(GroupSignal::Continue))?.paused = false;
         Ok(())
     }
@@ -297,15 +303,11 @@ impl Nodes for KafkaNodes {
     }
 
     fn snapshot(&self, inputs: &ConditionInputs, running: &SortedSet<i32>) -> Snapshot {
-        polling::snapshot(
-            &polling::session(&self.scenario, &self.network, self.clock, running),
-            inputs,
-            running,
-        )
+        self.poller.snapshot(inputs, running, |name| !self.is_launching(name))
     }
 
     fn active_controller(&self, _: &Snapshot, running: &SortedSet<i32>) -> Option<i32> {
-        polling::quorum_leader(&polling::session(&self.scenario, &self.network, self.clock, running))
+        self.poller.quorum_leader(running)
     }
 }
 

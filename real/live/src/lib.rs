@@ -28,6 +28,7 @@ mod kafka;
 mod links;
 mod nodes;
 mod outside;
+mod poller;
 mod polling;
 mod probe;
 mod processes;

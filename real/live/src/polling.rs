@@ -28,15 +28,14 @@ const EARLIEST: i64 = -2;
 /// Requests that are polled should fail quickly.
 const SHORT_TIMEOUTS: &[(&str, &str)] = &[("default.api.timeout.ms", "5000"), ("request.timeout.ms", "2000")];
 
-/// Returns a session that reaches only the running brokers. No link between Apache Kafka's nodes can be cut,
-/// so the metadata of all of them is current.
+/// Returns a session that reaches only `brokers`.
 pub(crate) fn session(
     scenario: &Scenario,
     network: &Network,
     clock: Clock,
-    running: &SortedSet<i32>,
+    brokers: &SortedSet<i32>,
 ) -> AdminSession {
-    let others = scenario.cluster.nodes.iter().filter(|node| !node.broker || !running.contains(&node.id));
+    let others = scenario.cluster.nodes.iter().filter(|node| !node.broker || !brokers.contains(&node.id));
     let others: Vec<&str> = others.map(|node| &*node.name).collect();
     let mut bootstrap = build::bootstrap(scenario);
     bootstrap.retain(|endpoint| !others.contains(&&*endpoint.host));
@@ -56,15 +55,26 @@ pub(crate) fn snapshot(
     collector.snapshot
 }
 
-/// Returns the id of the quorum's leader. This blocks while there is none.
-pub(crate) fn quorum_leader(session: &AdminSession) -> Option<i32> {
-    let mut leader = None;
+/// Describes the metadata quorum. This blocks while it has no leader.
+pub(crate) fn describe_quorum(session: &AdminSession) -> Option<QuorumInfo> {
+    let mut info = None;
     let result = session.run(&mut |result, admin, now| match result {
         None => drop(admin.describe_quorum(now)),
-        Some(AdminResult::Quorum(Ok(quorum))) => leader = Some(quorum.leader),
+        Some(AdminResult::Quorum(Ok(quorum))) => info = Some(quorum),
         Some(_) => {}
     });
-    result.ok().and(leader)
+    result.ok().and(info)
+}
+
+/// Returns the offset of the last metadata record that a broker has applied. This blocks while it is fenced.
+pub(crate) fn metadata_offset(session: &AdminSession, broker: i32) -> Option<i64> {
+    let mut offset = None;
+    let result = session.run(&mut |result, admin, now| match result {
+        None => drop(admin.describe_features(now, Some(broker))),
+        Some(AdminResult::Features(Ok(features))) => offset = features.epoch,
+        Some(_) => {}
+    });
+    result.ok().and(offset)
 }
 
 struct Collector<'a> {
@@ -128,12 +138,14 @@ impl Collector<'_> {
                 }
             }
             Some(AdminResult::Quorum(Ok(quorum))) => snapshot.quorum = Some(quorum_view(&quorum)),
+            Some(AdminResult::Features(Ok(features))) => snapshot.metadata_offset = features.epoch,
             // The request failed.
             Some(_) => {}
         }
     }
 
     fn send_first_requests(&self, admin: &mut Admin, now: Now) {
+        admin.describe_features(now, None);
         admin.describe_cluster(now, false);
         admin.list_topics(now, true);
         if !self.inputs.groups.is_empty() {

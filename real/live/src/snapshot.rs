@@ -16,6 +16,10 @@ pub(crate) struct Snapshot {
     pub groups: SortedMap<String, Result<GroupSnapshot, GroupUnavailable>>,
     pub quorum: Option<QuorumView>,
     pub active_controller: Option<i32>,
+    /// The offset of the last metadata record that a polled broker has applied.
+    pub metadata_offset: Option<i64>,
+    /// True if the snapshot is empty because the running brokers have yet to catch up with the quorum.
+    pub awaits_metadata: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
