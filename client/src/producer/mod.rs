@@ -193,6 +193,7 @@ impl Producer {
 
     /// Like [`Producer::handle`], but consumes the input.
     pub fn handle_owned(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+        let awaited_coordinator = self.transactions.is_some() && self.suspends_batches();
         self.net.handle_owned(now.mono, input, out);
         self.handle_completions(now.mono, codecs, out);
         if let Some(transactions) = &mut self.transactions
@@ -200,6 +201,12 @@ impl Producer {
             && let Some(failure) = self.net.take_authentication_failure()
         {
             transactions.fail(failure.error);
+        }
+
+        // Java's sender continues at once, while the application's thread has yet to wake. So the batches that have
+        // waited for `sendOffsetsToTransaction` are sent even if `abortTransaction` follows.
+        if awaited_coordinator && !self.suspends_batches() {
+            self.run_sender(now.mono, codecs, out);
         }
     }
 
@@ -225,11 +232,12 @@ impl Producer {
     pub fn next_deadline(&self) -> Option<Instant> {
         let blocked = self.blocked_since.map(|since| since + self.config.max_block);
         let transactions = self.transactions.as_ref().and_then(Transactions::deadline);
+        let batches = self.accumulator.deadline().filter(|_| !self.suspends_batches());
         Instant::soonest([
             blocked,
             transactions,
             self.idempotence.deadline(),
-            self.accumulator.deadline(),
+            batches,
             self.net.next_deadline(),
         ])
     }

@@ -69,25 +69,51 @@ impl Producer {
     pub(super) fn run_sender(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) {
         self.net.sync_nodes();
         self.accumulator.sync_leaders(&self.net.metadata);
-        if self.accumulator.has_leaderless() {
-            self.net.metadata.request_update();
+        let is_suspended = self.drive_batches(now, codecs, out);
+        if self.transactions.is_some() {
+            self.drive_transactions(now, out);
+            // The operation may have ended without a response, for example by `max.block.ms`.
+            if is_suspended && !self.suspends_batches() {
+                self.drive_batches(now, codecs, out);
+            }
         }
+        self.net.maybe_update_metadata(now, out);
+    }
+
+    /// Sends the batches that are ready, and fails those that have expired (`Sender.sendProducerData`). Returns true
+    /// if that is suspended.
+    #[inline]
+    fn drive_batches(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         while self.update_identity(now, out) {
             self.fail_unsent(out);
-            while self.accumulator.has_due(now) && self.send_ready_batches(now, codecs, out) {}
-            while self.accumulator.has_expired(now)
-                && let Some((slot, batch)) = self.accumulator.expire(now)
-            {
+            if self.suspends_batches() {
+                return true;
+            }
+            if self.accumulator.has_leaderless() {
+                self.net.metadata.request_update();
+            }
+
+            // Java drains once before it looks for expired batches, so it can send one that is overdue, but no second.
+            let has_expired = self.accumulator.has_expired(now);
+            while self.accumulator.has_due(now) && self.send_ready_batches(now, codecs, out) && !has_expired {
+            }
+            while has_expired && let Some((slot, batch)) = self.accumulator.expire(now) {
                 self.on_batch_expired(now, slot, batch, out);
             }
-            if !self.needs_identity_update() && !self.must_fail_unsent() {
+
+            if !has_expired && !self.needs_identity_update() && !self.must_fail_unsent() {
                 break;
             }
         }
-        if self.transactions.is_some() {
-            self.drive_transactions(now, out);
-        }
-        self.net.maybe_update_metadata(now, out);
+        false
+    }
+
+    /// Returns true while batches are neither sent nor expired, because the sender waits for a producer id or for a
+    /// coordinator: `Sender.runOnce` then returns before `sendProducerData`. So a batch can outlive
+    /// `delivery.timeout.ms`. A failed login is an exception that ends the wait.
+    #[inline]
+    pub(super) fn suspends_batches(&self) -> bool {
+        self.awaits_transaction_request() && self.net.login_error().is_none()
     }
 
     /// Sends one request to each broker that has ready batches. Returns true if any broker was ready.

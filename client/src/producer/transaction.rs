@@ -136,12 +136,17 @@ impl Transactions {
 
     pub fn deadline(&self) -> Option<Instant> {
         let deadline = self.operation.as_ref().map(|(_, deadline)| *deadline);
-        let open = matches!(
+        let has_request = self.has_partitions_to_add() || self.operation.is_some();
+        min_deadline(deadline, self.retry_at.filter(|_| has_request))
+    }
+
+    /// Returns true if AddPartitionsToTxn is due or in flight. None is sent in an error state.
+    pub fn has_partitions_to_add(&self) -> bool {
+        let is_open = matches!(
             self.state,
             TransactionState::InTransaction | TransactionState::Committing | TransactionState::Aborting
         );
-        let has_additions = open && self.additions.as_ref().is_some_and(Additions::has_work);
-        min_deadline(deadline, self.retry_at.filter(|_| has_additions || self.operation.is_some()))
+        is_open && self.additions.as_ref().is_some_and(Additions::has_work)
     }
 
     /// Returns the error that `send` throws if records cannot be sent now.

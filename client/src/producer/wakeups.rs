@@ -11,7 +11,6 @@ use wire::Codecs;
 use wire::sans_io::Instant;
 
 use super::Producer;
-use super::add_partitions::Additions;
 use super::transaction::Operation;
 use crate::io::Outputs;
 
@@ -50,15 +49,13 @@ impl Producer {
     /// Returns true if a request for a producer id or a transaction is due or in flight. The sender then polls every
     /// `retry.backoff.ms`.
     #[inline]
-    fn awaits_transaction_request(&self) -> bool {
+    pub(super) fn awaits_transaction_request(&self) -> bool {
         let Some(transactions) = &self.transactions else { return self.lacks_producer_id() };
         let is_due = match &transactions.operation {
             Some((Operation::End { .. }, _)) => self.accumulator.incomplete() == 0,
             Some((Operation::Init | Operation::Offsets { .. }, _)) => true,
             None => false,
         };
-        is_due
-            || transactions.request_in_flight
-            || transactions.additions.as_ref().is_some_and(Additions::has_work)
+        is_due || transactions.request_in_flight || transactions.has_partitions_to_add()
     }
 }

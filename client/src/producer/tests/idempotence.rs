@@ -397,3 +397,27 @@ fn check_under_random_faults(size: (&str, &str), linger: (&str, &str), largest: 
         }
     }
 }
+
+#[test]
+fn batches_do_not_expire_while_the_producer_waits_for_its_id() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = Box::new(|seen: &SeenRequest| match seen.key {
+        ApiKey::InitProducerId if seen.at < ms(10_000) => {
+            RequestAction::Reject(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
+        }
+        _ => RequestAction::Respond,
+    });
+    let mut shop = many(3, &[("request.timeout.ms", "1000"), ("delivery.timeout.ms", "2000")]);
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(9_900));
+    assert_eq!(fake.failed(), vec![]);
+
+    // As in Java, the sender drains the first batch before it looks for expired ones.
+    fake.run(&mut shop, ms(11_000));
+    let outcomes: Vec<_> = fake.failed().iter().map(|failed| (failed.0, failed.1)).collect();
+    assert_eq!(
+        outcomes,
+        [(0, FailureOutcome::Indefinite), (1, FailureOutcome::Failed), (2, FailureOutcome::Failed)]
+    );
+    assert_eq!(numbers(&fake.partitions[0].values()), [0]);
+}

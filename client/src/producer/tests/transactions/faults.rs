@@ -67,3 +67,26 @@ fn coordinator_faults_never_stall_the_producer_or_mix_transactions() {
     }
     assert!(done >= 30 && dead > 0, "{done} runs finished, {dead} failed fatally");
 }
+
+#[test]
+fn batches_are_neither_sent_nor_expired_while_a_coordinator_is_awaited() {
+    for (level, awaited) in [(1, ApiKey::AddPartitionsToTxn), (2, ApiKey::TxnOffsetCommit)] {
+        let mut fake = cluster(level);
+        let loading = move |key| match key == awaited {
+            true => Action::Reject(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),
+            false => Action::Succeed,
+        };
+        let model = Model::install(&mut fake, Box::new(loading));
+        let config = [("request.timeout.ms", "1000"), ("delivery.timeout.ms", "2000"), ("linger.ms", "5")];
+        let mut app = App::new(&config, 1);
+        fake.start(&mut app);
+        fake.run(&mut app, ms(10_000));
+        assert_eq!(fake.failed(), vec![], "{awaited}");
+        assert_eq!(fake.count(ApiKey::Produce), 0, "{awaited}");
+
+        model.borrow_mut().action = no_faults();
+        fake.run(&mut app, ms(12_000));
+        assert_eq!(fake.failed().len(), 2, "{awaited}");
+        assert_eq!(app.outcomes.get(&0), Some(&false), "{awaited}");
+    }
+}
