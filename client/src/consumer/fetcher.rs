@@ -22,7 +22,7 @@ use crate::event::{ClientEvent, ResetReason};
 use crate::io::Outputs;
 use crate::metadata::Broker;
 use crate::mutant::Mutant;
-use crate::net::{Completion, NotReady, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 12;
@@ -39,15 +39,11 @@ impl Consumer {
             .map(|(&node, _)| node)
             .collect();
         for node in nodes {
-            match self.net.ready(now, node, out) {
-                Ok(()) => {}
-                Err(NotReady::Pending) => continue,
-                // The leader is gone and its successor is not known yet.
-                Err(NotReady::Unknown) => {
-                    self.clear_preferred_replicas(|preferred, _| preferred == node);
-                    self.net.metadata.request_update();
-                    continue;
-                }
+            if self.net.metadata.broker(node).is_none() && !self.keeps_fetching_from_removed(node) {
+                continue;
+            }
+            if self.net.ready(now, node, out).is_err() {
+                continue;
             }
             let (partitions, metadata) = (&self.partitions, &self.net.metadata);
             let params = |key: PartitionKey| {
@@ -63,6 +59,24 @@ impl Consumer {
                 self.send_fetch(now, node, &next, Call::Fetch, out);
             }
         }
+    }
+
+    /// Handles a broker that is not in the metadata. Returns true if it is still the leader in a fetch position
+    /// (`AbstractFetch.maybeNodeForPosition`). A preferred read replica is given up (`selectReadReplica`).
+    #[cold]
+    #[inline(never)]
+    fn keeps_fetching_from_removed(&mut self, node: i32) -> bool {
+        if self.partitions.values().any(|state| state.preferred.is_some_and(|(replica, _)| replica == node)) {
+            self.clear_preferred_replicas(|replica, _| replica == node);
+            self.net.metadata.request_update();
+        }
+
+        let is_leader = self.partitions.values().any(|state| state.node == Some(node));
+        if !is_leader {
+            let source = self.sources.get_mut(&node).expect("the caller took the node from the sources");
+            source.session.clear();
+        }
+        is_leader
     }
 
     fn send_fetch(&mut self, now: Instant, node: i32, next: &NextFetch, call: Call, out: &mut Outputs) {

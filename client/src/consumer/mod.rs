@@ -149,12 +149,14 @@ impl Consumer {
     /// Creates a consumer that starts from the given bootstrap servers.
     pub fn new(config: ConsumerConfig, client_id: &str, bootstrap: Vec<Endpoint>, mut rng: Rng) -> Consumer {
         let own = fork(&mut rng);
-        let net = NetworkClient::new(
+        let mut net = NetworkClient::new(
             bootstrap,
             config.common.net(client_id, Consumer::MAX_IN_FLIGHT),
             config.common.metadata(config.allow_auto_create),
             rng,
         );
+        // Java's `FetchPosition` has the address of its leader, and keeps it until the metadata names another leader.
+        net.keep_removed_brokers();
         let group = config.group.clone().map(|id| Box::new(Group::new(id, config.group_instance.clone())));
         Consumer {
             config,

@@ -66,7 +66,10 @@ impl Consumer {
                     }
                 }
             }
-            let Some(leader) = current.leader else {
+            // A validation goes to the leader in the position, even if that has left the metadata
+            // (`OffsetFetcherUtils.regroupFetchPositionsByLeader`).
+            let unvalidated = state.position.filter(|_| state.state == FetchState::AwaitValidation);
+            let Some(leader) = current.leader.or_else(|| unvalidated?.current.leader) else {
                 self.net.metadata.request_update();
                 continue;
             };

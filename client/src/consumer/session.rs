@@ -126,6 +126,13 @@ impl FetchSession {
         true
     }
 
+    /// Removes all partitions without a request. The next request replaces the session.
+    pub fn clear(&mut self) {
+        self.partitions.clear();
+        self.changed.clear();
+        self.restart();
+    }
+
     /// Replaces the session with a new one, after a request or response was lost.
     pub fn restart(&mut self) {
         self.epoch = FetchSession::INITIAL;

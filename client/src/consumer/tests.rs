@@ -461,3 +461,63 @@ fn reader_reads_to_the_end_and_exits() {
     assert_eq!(fake.exit, Some(0));
     assert_eq!((fake.polled(0).len(), fake.polled(1).len(), fake.polled(2).len()), (2, 0, 1));
 }
+
+/// Runs a consumer whose leader, broker 1, has closed its connections and is missing from the metadata.
+fn after_leader_left_metadata() -> (FakeCluster, Process) {
+    let mut fake = FakeCluster::new(2, 1);
+    fake.produce(0, &["shop-0"]);
+    let mut billing = process(spec(From::Beginning, &[]));
+    fake.start(&mut billing);
+    fake.run(&mut billing, ms(1_000));
+    fake.fenced.push(1);
+    fake.kill(1);
+    fake.run(&mut billing, ms(5_000));
+    (fake, billing)
+}
+
+#[test]
+fn fetches_from_a_leader_that_has_left_the_metadata() {
+    let (mut fake, mut billing) = after_leader_left_metadata();
+    fake.down.clear();
+    fake.produce(0, &["shop-1"]);
+    fake.run(&mut billing, ms(8_000));
+    assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
+}
+
+#[test]
+fn leader_that_has_left_the_metadata_is_given_up_for_its_successor() {
+    let (mut fake, mut billing) = after_leader_left_metadata();
+    fake.partitions[0].elect(2);
+    fake.produce(0, &["shop-1"]);
+    fake.run(&mut billing, ms(9_000));
+    assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
+
+    // Each further attempt to connect to broker 1 would request a metadata update.
+    let requests = fake.count(ApiKey::Metadata);
+    fake.run(&mut billing, ms(30_000));
+    assert_eq!(fake.count(ApiKey::Metadata), requests);
+}
+
+#[test]
+fn position_is_validated_by_a_leader_that_has_left_the_metadata() {
+    let (mut fake, mut billing) = after_leader_left_metadata();
+    fake.fenced.clear();
+    fake.down.clear();
+    fake.run(&mut billing, ms(7_000));
+
+    // The lost connection makes the consumer refresh its metadata, which has a new leader epoch.
+    fake.partitions[0].elect(1);
+    fake.kill(1);
+    fake.down.clear();
+    fake.rule = Box::new(|seen| match seen.key {
+        ApiKey::OffsetForLeaderEpoch if seen.at < ms(12_000) => RequestAction::Disconnect,
+        _ => RequestAction::Respond,
+    });
+    fake.run(&mut billing, ms(8_000));
+    assert!(fake.count(ApiKey::OffsetForLeaderEpoch) > 0);
+
+    fake.fenced.push(1);
+    fake.produce(0, &["shop-1"]);
+    fake.run(&mut billing, ms(16_000));
+    assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
+}

@@ -51,7 +51,8 @@ impl<C> NetworkClient<C> {
                 }
             }
         }
-        self.nodes.retain(|node| node.known || node.pinned || node.conn.is_some());
+        let is_kept = |node: &Node<C>| node.pinned || self.keeps_removed_brokers && node.id >= 0;
+        self.nodes.retain(|node| node.known || node.conn.is_some() || is_kept(node));
     }
 
     #[cold]

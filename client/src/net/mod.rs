@@ -104,6 +104,8 @@ pub struct NetworkClient<C> {
     /// True while a due metadata request is waiting for a ready broker.
     metadata_awaits_broker: bool,
     nodes: Vec<Node<C>>,
+    /// True if a broker can still be connected to after it has left the metadata.
+    keeps_removed_brokers: bool,
     features: Features,
     /// True if any node is throttled.
     throttled: bool,
@@ -132,6 +134,7 @@ impl<C> NetworkClient<C> {
             metadata,
             metadata_awaits_broker: false,
             nodes: Vec::new(),
+            keeps_removed_brokers: false,
             features: Features::default(),
             throttled: false,
             sleeps_until: None,
@@ -143,6 +146,12 @@ impl<C> NetworkClient<C> {
         };
         client.update_nodes();
         client
+    }
+
+    /// Keeps the last endpoint of each broker that leaves the metadata, so that [`NetworkClient::ready`] still connects
+    /// to it. Such a broker is never chosen for a request that any broker can handle.
+    pub fn keep_removed_brokers(&mut self) {
+        self.keeps_removed_brokers = true;
     }
 
     /// Returns the client's random generator, for use by its owner.

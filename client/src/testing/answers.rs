@@ -62,7 +62,7 @@ impl FakeCluster {
     }
 
     pub(super) fn metadata(&self, request: &MetadataRequest<'_>, version: i16) -> MetadataResponse<'static> {
-        let live = (1..=self.brokers).filter(|node| !self.down.contains(node));
+        let live = (1..=self.brokers).filter(|node| !self.down.contains(node) && !self.fenced.contains(node));
         let brokers = live.map(|node| MetadataResponseBroker {
             node_id: node,
             host: Cow::Owned(format!("broker-{node}")),

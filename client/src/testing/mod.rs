@@ -115,6 +115,8 @@ pub struct FakeCluster {
     /// Changes when the topic is recreated.
     pub topic_id: Uuid,
     pub down: Vec<i32>,
+    /// Brokers that are missing from Metadata responses, even if they still serve clients.
+    pub fenced: Vec<i32>,
     /// Brokers that accept nothing and never respond.
     pub unresponsive: Vec<i32>,
     pub brokers: i32,
@@ -177,6 +179,7 @@ impl FakeCluster {
             topic_exists: true,
             topic_id: TOPIC_ID,
             down: Vec::new(),
+            fenced: Vec::new(),
             unresponsive: Vec::new(),
             brokers,
             sessions: true,
