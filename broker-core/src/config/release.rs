@@ -31,7 +31,7 @@ pub struct Release {
     /// starts when a partition needs such an election.
     pub has_periodic_elections: bool,
     /// True if groups run on the `CoordinatorRuntime`. It appends even while the ISR is too small, and responds to a
-    /// heartbeat only when all earlier writes are committed.
+    /// Heartbeat or LeaveGroup only when all earlier writes are committed. A parked JoinGroup times out with them.
     pub has_coordinator_runtime: bool,
     /// True if the controller keeps sessions in a `BrokerHeartbeatTracker`: a hash map that includes fenced brokers, and
     /// is searched periodically. Otherwise only an unfenced broker has a session, and is fenced as soon as that expires.

@@ -51,6 +51,25 @@ impl State {
     }
 }
 
+/// A JoinGroup or SyncGroup that waits for the end of its phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Parked {
+    Waiting(RequestToken),
+    /// The request has failed, because an earlier write did not commit. As in Kafka, the member counts as waiting until
+    /// the phase ends (`isAwaitingJoin`), and its session does not expire meanwhile.
+    Failed,
+}
+
+impl Parked {
+    /// Returns the token of a request that still needs a response.
+    pub fn token(self) -> Option<RequestToken> {
+        match self {
+            Parked::Waiting(token) => Some(token),
+            Parked::Failed => None,
+        }
+    }
+}
+
 /// A member of a classic group.
 #[derive(Clone, Debug)]
 pub struct Member {
@@ -67,9 +86,9 @@ pub struct Member {
     /// Assignment from the group leader.
     pub assignment: Bytes,
     /// The member's parked JoinGroup request.
-    pub joining: Option<RequestToken>,
+    pub joining: Option<Parked>,
     /// The member's parked SyncGroup request.
-    pub syncing: Option<RequestToken>,
+    pub syncing: Option<Parked>,
     /// True until the member has completed its first rebalance.
     pub is_new: bool,
     /// Session deadline: the member is removed unless it makes contact before then.

@@ -5,23 +5,24 @@
 //! until all members have joined or timed out, the second until the leader's assignment is in the log.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::ErrorCode;
-use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
 use wire::records::{GroupMetadataKey, GroupMetadataValue};
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 
-use super::Cx;
-use super::classic::{ClassicGroup, Member, State};
+use super::classic::{ClassicGroup, Member, Parked, State};
 use super::rebalance::{self, JoinParams};
 use super::responses::{
-    emit_assignments, respond_join_error, respond_joined, respond_leave_unknown_group, respond_sync,
+    PendingLeave, emit_assignments, respond_join_error, respond_joined, respond_leave_unknown_group,
+    respond_sync,
 };
+use super::{Cx, DeferredEvent};
 use crate::event::Event;
 use crate::net::RequestToken;
 
@@ -98,6 +99,7 @@ impl ClassicGroups {
         if let Err(error) = self.try_join(cx, &request.group_id, member, &join) {
             respond_join_error(cx, join.token, member, error);
         }
+        self.watch_earlier_writes(cx, &request.group_id, join.token);
         self.rearm(&request.group_id);
     }
 
@@ -139,6 +141,7 @@ impl ClassicGroups {
             return respond_sync(cx, token, None, Err(ErrorCode::UNKNOWN_MEMBER_ID));
         };
         rebalance::sync(cx, group, token, request);
+        self.watch_earlier_writes(cx, &request.group_id, token);
         self.rearm(&request.group_id);
     }
 
@@ -155,6 +158,37 @@ impl ClassicGroups {
         rebalance::on_assignment_stored(cx, group, generation, assignments, result);
         let id = group.id.clone();
         self.rearm(&id);
+    }
+
+    // --- parked requests
+
+    /// Makes a parked JoinGroup or SyncGroup fail if the writes so far do not commit within `offsets.commit.timeout.ms`.
+    /// Both are write operations, even without records (`GroupCoordinatorService.joinGroup` and `syncGroup`).
+    fn watch_earlier_writes(&self, cx: &mut Cx<'_, '_>, group: &str, token: RequestToken) {
+        if cx.ctx.config.release.has_coordinator_runtime {
+            cx.after_commit(DeferredEvent::Parked { group: Arc::from(group), token });
+        }
+    }
+
+    /// Fails a JoinGroup or SyncGroup, if it is still parked.
+    pub fn fail_parked_request(
+        &mut self,
+        cx: &mut Cx<'_, '_>,
+        group: &str,
+        token: RequestToken,
+        error: ErrorCode,
+    ) {
+        let Some(group) = self.groups.get_mut(group) else { return };
+        for member in group.members.values_mut() {
+            if member.joining == Some(Parked::Waiting(token)) {
+                member.joining = Some(Parked::Failed);
+                return respond_join_error(cx, token, "", error);
+            }
+            if member.syncing == Some(Parked::Waiting(token)) {
+                member.syncing = Some(Parked::Failed);
+                return respond_sync(cx, token, None, Err(error));
+            }
+        }
     }
 
     // --- Heartbeat, LeaveGroup
@@ -198,26 +232,21 @@ impl ClassicGroups {
             return cx.respond(token, &LeaveGroupResponse { error_code, ..LeaveGroupResponse::default() });
         }
         let before = group.members.len();
-        if token.version < 3 {
-            let error = rebalance::remove_member(cx, group, &request.member_id, None, "the member left");
-            let error_code = error.0;
-            cx.respond(token, &LeaveGroupResponse { error_code, ..LeaveGroupResponse::default() });
-        } else {
-            let members = (request.members.iter())
-                .map(|m| {
-                    let reason = m.reason.as_deref().unwrap_or("the member left");
-                    let instance = m.group_instance_id.as_deref();
-                    let error = rebalance::remove_member(cx, group, &m.member_id, instance, reason);
-                    MemberResponse {
-                        member_id: m.member_id.clone(),
-                        group_instance_id: m.group_instance_id.clone(),
-                        error_code: error.0,
-                    }
-                })
-                .collect();
-            cx.respond(token, &LeaveGroupResponse { members, ..LeaveGroupResponse::default() });
-        }
+        let mut remove = |member: &str, instance: Option<&str>, reason: Option<&str>| {
+            let error =
+                rebalance::remove_member(cx, group, member, instance, reason.unwrap_or("the member left"));
+            (String::from(member), instance.map(String::from), error)
+        };
+        let members = match token.version {
+            ..3 => alloc::vec![remove(&request.member_id, None, None)],
+            _ => (request.members.iter())
+                .map(|m| remove(&m.member_id, m.group_instance_id.as_deref(), m.reason.as_deref()))
+                .collect(),
+        };
+
+        // The response also waits for the record of a group that has become empty.
         rebalance::continue_after_leave(cx, group, group.members.len() < before);
+        PendingLeave { token, members }.respond_after_commit(cx);
         self.rearm(&request.group_id);
     }
 
@@ -307,10 +336,10 @@ impl ClassicGroups {
     pub fn fail_parked_requests(&mut self, cx: &mut Cx<'_, '_>, group: &str, error: ErrorCode) {
         let Some(group) = self.groups.get_mut(group) else { return };
         for member in group.members.values_mut() {
-            if let Some(token) = member.joining.take() {
+            if let Some(token) = member.joining.take().and_then(Parked::token) {
                 respond_join_error(cx, token, &member.id, error);
             }
-            if let Some(token) = member.syncing.take() {
+            if let Some(token) = member.syncing.take().and_then(Parked::token) {
                 respond_sync(cx, token, None, Err(error));
             }
         }

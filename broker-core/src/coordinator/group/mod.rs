@@ -52,6 +52,10 @@ pub enum DeferredEvent {
     Fetched(alloc::boxed::Box<PendingFetch>),
     /// The response to a Heartbeat, with the error code that it has if the earlier writes are committed.
     Heartbeat { token: RequestToken, error: ErrorCode },
+    /// The response to a LeaveGroup.
+    Left(responses::PendingLeave),
+    /// A JoinGroup or SyncGroup, which fails if it is still parked when an earlier write does.
+    Parked { group: Arc<str>, token: RequestToken },
     /// The leader's assignment of a classic group.
     AssignmentStored { group: Arc<str>, generation: i32, assignments: SortedMap<Arc<str>, Bytes> },
     /// A static member that rejoined.
@@ -168,6 +172,12 @@ impl Shard for GroupShard {
             DeferredEvent::Heartbeat { token, error } => {
                 let error = result.map_or_else(rebalance::map_append_error, |()| error);
                 responses::respond_heartbeat(cx.ctx, token, error);
+            }
+            DeferredEvent::Left(pending) => pending.complete(cx, result.map_err(rebalance::map_append_error)),
+            DeferredEvent::Parked { group, token } => {
+                if let Err(error) = result {
+                    self.classic.fail_parked_request(cx, &group, token, rebalance::map_append_error(error));
+                }
             }
             DeferredEvent::AssignmentStored { group, generation, assignments } => {
                 self.classic.on_assignment_stored(cx, &group, generation, &assignments, result);

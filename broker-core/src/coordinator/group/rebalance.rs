@@ -19,7 +19,7 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Uuid};
 
-use super::classic::{ClassicGroup, InitialDelay, Member, State};
+use super::classic::{ClassicGroup, InitialDelay, Member, Parked, State};
 use super::responses::{
     emit_assignments, emit_expiry, emit_member_left, respond_join_error, respond_joined, respond_sync,
     transition_to,
@@ -83,7 +83,7 @@ impl JoinParams {
             session_timeout_ms: self.session_timeout_ms,
             protocols: self.protocols.clone(),
             assignment: Bytes::new(),
-            joining: Some(self.token),
+            joining: Some(Parked::Waiting(self.token)),
             syncing: None,
             is_new: true,
             session_deadline: now + NEW_MEMBER_JOIN_TIMEOUT,
@@ -231,7 +231,7 @@ fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, member: &
     known.protocols = join.protocols.clone();
     known.rebalance_timeout_ms = join.rebalance_timeout_ms;
     known.session_timeout_ms = join.session_timeout_ms;
-    if let Some(before) = known.joining.replace(join.token) {
+    if let Some(before) = known.joining.replace(Parked::Waiting(join.token)).and_then(Parked::token) {
         // The member has abandoned its earlier JoinGroup.
         respond_join_error(cx, before, member, ErrorCode::UNKNOWN_MEMBER_ID);
     }
@@ -250,10 +250,10 @@ fn replace_static(
 ) -> Result<(), ErrorCode> {
     let mut member = group.members.get(old).cloned().ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?;
     let was_leader = group.leader.as_deref() == Some(old);
-    if let Some(token) = member.joining.take() {
+    if let Some(token) = member.joining.take().and_then(Parked::token) {
         respond_join_error(cx, token, old, ErrorCode::FENCED_INSTANCE_ID);
     }
-    if let Some(token) = member.syncing.take() {
+    if let Some(token) = member.syncing.take().and_then(Parked::token) {
         respond_sync(cx, token, None, Err(ErrorCode::FENCED_INSTANCE_ID));
     }
     let now = cx.now();
@@ -290,11 +290,13 @@ fn replace_static(
             write_group(cx, group, &assignments, deferred);
         }
         State::Stable | State::CompletingRebalance => {
-            group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
+            group.members.get_mut(&id).expect("the member was inserted above").joining =
+                Some(Parked::Waiting(join.token));
             prepare_rebalance(cx, group);
         }
         State::PreparingRebalance => {
-            group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
+            group.members.get_mut(&id).expect("the member was inserted above").joining =
+                Some(Parked::Waiting(join.token));
             maybe_complete_join(cx, group);
         }
         State::Empty | State::Dead => return Err(ErrorCode::UNKNOWN_MEMBER_ID),
@@ -419,8 +421,11 @@ fn complete_join(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
     group.phase_deadline = Some(until);
     group.arm(until);
     let leader = group.leader.clone().expect("a leader was elected above");
-    let joined: Vec<(Arc<str>, Option<RequestToken>)> =
-        group.members.values_mut().map(|m| (m.id.clone(), m.joining.take())).collect();
+    let joined: Vec<(Arc<str>, Option<RequestToken>)> = group
+        .members
+        .values_mut()
+        .map(|m| (m.id.clone(), m.joining.take().and_then(Parked::token)))
+        .collect();
     for (id, token) in joined {
         group.members.get_mut(&id).expect("the id was collected from the members above").is_new = false;
         group.renew_session(&id, now);
@@ -448,7 +453,7 @@ pub(super) fn sync(
         return respond_sync(cx, token, Some(group), Ok(&assignment));
     }
     group.members.get_mut(&*request.member_id).expect("check_sync verified that the member exists").syncing =
-        Some(token);
+        Some(Parked::Waiting(token));
     if group.leader.as_deref() == Some(&*request.member_id) {
         store_assignment(cx, group, request);
     }
@@ -483,10 +488,11 @@ pub(super) fn on_assignment_stored(
 
 fn respond_to_parked_syncs(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, result: Result<(), ErrorCode>) {
     let now = cx.now();
-    let waiting: Vec<(Arc<str>, RequestToken)> =
-        group.members.values_mut().filter_map(|m| Some((m.id.clone(), m.syncing.take()?))).collect();
+    let waiting: Vec<(Arc<str>, Option<RequestToken>)> =
+        group.members.values_mut().filter_map(|m| Some((m.id.clone(), m.syncing.take()?.token()))).collect();
     for (id, token) in waiting {
         group.renew_session(&id, now);
+        let Some(token) = token else { continue };
         let assignment = group.members[&id].assignment.clone();
         respond_sync(cx, token, Some(group), result.map(|()| &assignment));
     }
@@ -620,10 +626,10 @@ pub(super) fn remove_member(
         return ErrorCode::NONE;
     }
     let Some(mut removed) = group.remove(&id) else { return ErrorCode::UNKNOWN_MEMBER_ID };
-    if let Some(token) = removed.joining.take() {
+    if let Some(token) = removed.joining.take().and_then(Parked::token) {
         respond_join_error(cx, token, &id, ErrorCode::UNKNOWN_MEMBER_ID);
     }
-    if let Some(token) = removed.syncing.take() {
+    if let Some(token) = removed.syncing.take().and_then(Parked::token) {
         respond_sync(cx, token, None, Err(ErrorCode::UNKNOWN_MEMBER_ID));
     }
     emit_member_left(cx, group, &removed, reason);

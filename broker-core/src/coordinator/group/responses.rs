@@ -1,6 +1,7 @@
 //! Responses to members of classic groups, and the events emitted about them.
 
 use alloc::borrow::Cow;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -11,8 +12,8 @@ use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
 use wire::timer::Timer;
 
-use super::Cx;
 use super::classic::{ClassicGroup, Member, State};
+use super::{Cx, DeferredEvent};
 use crate::ctx::Ctx;
 use crate::event::{Event, GroupAssignment, Peer, TopicPartition};
 use crate::net::RequestToken;
@@ -144,6 +145,44 @@ pub(super) fn respond_sync(
         },
     };
     cx.respond(token, &response);
+}
+
+/// The response to a LeaveGroup, which waits for its own records and all earlier ones to be committed.
+#[derive(Clone, Debug)]
+pub struct PendingLeave {
+    pub(super) token: RequestToken,
+    /// The id, the instance id and the result of each member.
+    pub(super) members: Vec<(String, Option<String>, ErrorCode)>,
+}
+
+impl PendingLeave {
+    /// Responds once the writes so far are committed (`CoordinatorRuntime.waitForPendingWrites`). The old coordinator
+    /// responds at once.
+    pub(super) fn respond_after_commit(self, cx: &mut Cx<'_, '_>) {
+        if cx.ctx.config.release.has_coordinator_runtime {
+            cx.after_commit(DeferredEvent::Left(self));
+        } else {
+            self.complete(cx, Ok(()));
+        }
+    }
+
+    pub(super) fn complete(self, cx: &mut Cx<'_, '_>, result: Result<(), ErrorCode>) {
+        let mut response = LeaveGroupResponse::default();
+        if let Err(error) = result {
+            response.error_code = error.0;
+        } else if self.token.version < 3 {
+            response.error_code = self.members.first().map_or(ErrorCode::NONE, |(_, _, error)| *error).0;
+        } else {
+            response.members = (self.members.iter())
+                .map(|(member, instance, error)| MemberResponse {
+                    member_id: Cow::Borrowed(member),
+                    group_instance_id: instance.as_deref().map(Cow::Borrowed),
+                    error_code: error.0,
+                })
+                .collect();
+        }
+        cx.respond(self.token, &response);
+    }
 }
 
 /// Responds to LeaveGroup for a group that does not exist: every member is unknown.

@@ -379,6 +379,63 @@ fn with_a_small_isr_commits_and_heartbeats_time_out_and_the_commit_survives() {
     assert_eq!(fixture.view("g").committed.len(), 1);
 }
 
+/// Returns a group with one member, whose coordinator has a write that cannot commit.
+fn stalled_group() -> (Fixture, ClassicConsumer) {
+    let (mut fixture, member) = replicated_group();
+    fixture.lab.kill("broker-2");
+    fixture.lab.run(12_000);
+    assert_eq!(commit(&mut fixture, &member.id, member.generation, 0), ErrorCode::COORDINATOR_NOT_AVAILABLE);
+    (fixture, member)
+}
+
+/// Returns the result of `call`, and how many whole seconds it took.
+fn timed<T>(fixture: &mut Fixture, call: impl FnOnce(&mut Fixture) -> T) -> (T, u64) {
+    let start = fixture.lab.ms();
+    let result = call(fixture);
+    (result, (fixture.lab.ms() - start) / 1_000)
+}
+
+#[test]
+fn leave_group_waits_for_a_stalled_write_unless_the_group_is_unknown() {
+    let (mut fixture, member) = stalled_group();
+    let leave = |fixture: &mut Fixture, group: &str| {
+        let request = LeaveGroupRequest {
+            group_id: group.into(),
+            member_id: (&*member.id).into(),
+            ..Default::default()
+        };
+        fixture.lab.call(&mut fixture.client, 2, &request, |r| ErrorCode(r.error_code))
+    };
+
+    assert_eq!(timed(&mut fixture, |fixture| leave(fixture, "other")), (ErrorCode::UNKNOWN_MEMBER_ID, 0));
+    assert_eq!(timed(&mut fixture, |fixture| leave(fixture, "g")), (ErrorCode::COORDINATOR_NOT_AVAILABLE, 5));
+    assert_eq!(fixture.view("g").state, "Empty", "the member has left nevertheless");
+}
+
+#[test]
+fn a_parked_join_times_out_behind_a_stalled_write_and_still_counts_as_joined() {
+    let (mut fixture, mut old) = stalled_group();
+    let mut new = ClassicConsumer::new();
+    assert_eq!(timed(&mut fixture, |fixture| new.join(fixture)), (ErrorCode::COORDINATOR_NOT_AVAILABLE, 5));
+
+    old.join_and_forget(&mut fixture);
+    let view = fixture.view("g");
+    assert_eq!((view.state, view.members.len()), ("CompletingRebalance", 2));
+}
+
+#[test]
+fn a_parked_sync_times_out_behind_a_stalled_write() {
+    let (mut fixture, mut leader) = stalled_group();
+    let mut follower = ClassicConsumer::new();
+    follower.join_and_forget(&mut fixture);
+    leader.join_and_forget(&mut fixture);
+    follower.generation = leader.generation + 1;
+
+    let synced = timed(&mut fixture, |fixture| follower.sync(fixture, false));
+    assert_eq!(synced, (ErrorCode::COORDINATOR_NOT_AVAILABLE, 5));
+    assert_eq!(fixture.view("g").state, "CompletingRebalance");
+}
+
 #[test]
 fn a_coordinator_keeps_its_sessions_when_only_its_leader_epoch_grows() {
     let (mut fixture, _) = replicated_group();

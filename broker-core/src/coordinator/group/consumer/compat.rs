@@ -5,14 +5,13 @@
 
 use alloc::borrow::Cow;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 use rand_core::Rng as _;
 use wire::framing::{decode_versioned_or_later, encode_versioned};
-use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
 use wire::records::protocol::consumer_protocol_assignment::TopicPartition;
 use wire::records::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -22,7 +21,7 @@ use wire::{ErrorCode, Uuid};
 
 use super::super::membership::Sender;
 use super::super::rebalance::java_uuid_string;
-use super::super::responses::{respond_join_error, respond_sync};
+use super::super::responses::{PendingLeave, respond_join_error, respond_sync};
 use super::super::{DeferredEvent, GroupShard};
 use super::assignor::Partitions;
 use super::heartbeat::{DeferredResponse, MemberChange, check_size, push_replacement};
@@ -66,13 +65,6 @@ impl PendingJoin {
 pub struct PendingSync {
     token: RequestToken,
     member: Arc<str>,
-}
-
-/// A LeaveGroup waiting for its records to be committed.
-#[derive(Clone, Debug)]
-pub struct PendingLeave {
-    token: RequestToken,
-    members: Vec<(String, Option<String>, ErrorCode)>,
 }
 
 pub(super) fn millis(ms: i32) -> Nanos {
@@ -139,26 +131,6 @@ impl PendingSync {
             assignment: Cow::Borrowed(&assignment),
             ..SyncGroupResponse::default()
         };
-        cx.respond(self.token, &response);
-    }
-}
-
-impl PendingLeave {
-    pub(super) fn complete(self, cx: &mut Cx<'_, '_>, result: Result<(), ErrorCode>) {
-        let mut response = LeaveGroupResponse::default();
-        if let Err(error) = result {
-            response.error_code = error.0;
-        } else if self.token.version < 3 {
-            response.error_code = self.members.first().map_or(ErrorCode::NONE, |(_, _, error)| *error).0;
-        } else {
-            response.members = (self.members.iter())
-                .map(|(member, instance, error)| MemberResponse {
-                    member_id: Cow::Borrowed(member),
-                    group_instance_id: instance.as_deref().map(Cow::Borrowed),
-                    error_code: error.0,
-                })
-                .collect();
-        }
         cx.respond(self.token, &response);
     }
 }
@@ -429,7 +401,7 @@ impl GroupShard {
         }
         let left = PendingLeave { token, members };
         match removed.is_empty() {
-            true => left.complete(cx, Ok(())),
+            true => left.respond_after_commit(cx),
             false => self.fence(cx, &id, removed, DeferredResponse::Leave(left)),
         }
         false

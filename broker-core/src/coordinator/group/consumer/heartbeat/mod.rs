@@ -29,6 +29,7 @@ use super::state::*;
 use super::{Cx, PendingWrite, assignors, session_timeout};
 use super::{compat, migration};
 use crate::config::GroupSetting;
+use crate::coordinator::group::responses::PendingLeave;
 use crate::coordinator::runtime::Records;
 use crate::net::RequestToken;
 pub(super) use change::{ChangeResult, MemberChange};
@@ -50,7 +51,7 @@ pub enum DeferredResponse {
     },
     Join(compat::PendingJoin),
     Sync(compat::PendingSync),
-    Leave(compat::PendingLeave),
+    Leave(PendingLeave),
     /// The group was downgraded to the classic protocol, possibly by a JoinGroup.
     Downgraded(Option<compat::PendingJoin>),
 }
