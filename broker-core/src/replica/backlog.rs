@@ -49,20 +49,50 @@ impl Step {
     }
 }
 
-/// The partitions whose changes wait for a later step.
+/// The time after a [`Step`] for which a thread of Kafka would still be blocked.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Backlog {
-    leading: BTreeSet<TopicIdPartition>,
-    following: BTreeSet<TopicIdPartition>,
-    /// The time at which the timer must fire, while the broker pauses.
+pub(super) struct DiskPause {
+    /// The time at which the timer must fire, while the pause lasts.
     pub resume_at: Option<Instant>,
     /// The end of a long pause, and the directory that has caused it.
     long_pause: Option<(Instant, String)>,
 }
 
+impl DiskPause {
+    /// Pauses after a step that is full.
+    pub(super) fn end_step(&mut self, now: Instant, step: Step) {
+        if step.is_full() {
+            self.pause(now, now + step.disk_time, step.slow_dir);
+        }
+    }
+
+    /// Handles the timer. Returns true if the pause goes on.
+    pub(super) fn continue_pause(&mut self, now: Instant, disk: &mut dyn Disk) -> bool {
+        self.resume_at = None;
+        if let Some((end, dir)) = self.long_pause.take().filter(|(end, _)| *end > now) {
+            let end = end.min(now + disk.replace_time(&dir));
+            self.pause(now, end, Some(dir));
+        }
+        self.resume_at.is_some()
+    }
+
+    fn pause(&mut self, now: Instant, end: Instant, slow_dir: Option<String>) {
+        self.long_pause = slow_dir.map(|dir| (end, dir));
+        self.resume_at = Some(if self.long_pause.is_some() { end.min(now + RECHECK_INTERVAL) } else { end });
+    }
+}
+
+/// The partitions whose changes wait for a later step.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Backlog {
+    leading: BTreeSet<TopicIdPartition>,
+    following: BTreeSet<TopicIdPartition>,
+    pub pause: DiskPause,
+}
+
 impl Backlog {
     pub(super) fn is_paused(&self) -> bool {
-        self.resume_at.is_some()
+        self.pause.resume_at.is_some()
     }
 
     pub(super) fn push(&mut self, partition: TopicIdPartition, is_leader: bool) {
@@ -75,26 +105,9 @@ impl Backlog {
         self.leading.pop_first().or_else(|| self.following.pop_first())
     }
 
-    /// Handles the timer. Returns true if the pause goes on.
-    pub(super) fn continue_pause(&mut self, now: Instant, disk: &mut dyn Disk) -> bool {
-        self.resume_at = None;
-        if let Some((end, dir)) = self.long_pause.take().filter(|(end, _)| *end > now) {
-            let end = end.min(now + disk.replace_time(&dir));
-            self.pause(now, end, Some(dir));
-        }
-        self.is_paused()
-    }
-
-    fn pause(&mut self, now: Instant, end: Instant, slow_dir: Option<String>) {
-        self.long_pause = slow_dir.map(|dir| (end, dir));
-        self.resume_at = Some(if self.long_pause.is_some() { end.min(now + RECHECK_INTERVAL) } else { end });
-    }
-
     /// Pauses after a step that is full.
     pub(super) fn end_step(&mut self, now: Instant, step: Step) {
-        if step.is_full() {
-            self.pause(now, now + step.disk_time, step.slow_dir);
-        }
+        self.pause.end_step(now, step);
 
         let is_empty = self.leading.is_empty() && self.following.is_empty();
         assert!(self.is_paused() || is_empty, "a change waits only while the broker pauses");

@@ -70,7 +70,7 @@ impl ReplicaManager {
 
     /// Once the pause has ended, applies the next changes as the metadata has them now.
     pub(super) fn apply_backlog(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
-        if self.backlog.continue_pause(ctx.now.mono, ctx.disk) {
+        if self.backlog.pause.continue_pause(ctx.now.mono, ctx.disk) {
             return;
         }
 

@@ -176,7 +176,12 @@ impl ReplicaManager {
             self.fetchers.update_deadline();
             return ctx.net.shut_down_channel(ctx.now, ctx.out, ChannelId::Fetcher { leader });
         }
-        if fetcher.in_flight || fetcher.blocking_ops > 0 {
+        if !fetcher.epoch_syncs.is_idle() {
+            fetcher.epoch_syncs.advance(ctx.now.mono, ctx.disk);
+            self.fetchers.update_deadline();
+            fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the fetcher was looked up above");
+        }
+        if fetcher.in_flight || fetcher.blocking_ops > 0 || !fetcher.epoch_syncs.is_idle() {
             return;
         }
         if !fetcher.throttle_listed.is_empty() {
@@ -393,7 +398,11 @@ impl ReplicaManager {
         );
         let records = Some(&data.records).filter(|r| !r.is_empty());
         if let Some(records) = records {
+            let latest_epoch = self.table.get(ix).log().latest_epoch();
             let info = self.append_as_follower(ctx, ix, records, epoch)?;
+            if self.table.get(ix).log().latest_epoch() != latest_epoch {
+                self.await_epoch_syncs(call, ix, latest_epoch);
+            }
             if self.table.get(ix).throttled.follower {
                 self.quotas.follower.record(records.len(), ctx.now.mono);
             }
@@ -448,6 +457,17 @@ impl ReplicaManager {
         match log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch) {
             Ok(info) => Ok(info),
             Err(error) => self.on_follower_append_error(ctx, ix, records, epoch, error),
+        }
+    }
+
+    /// Makes the fetcher wait for one sync for each leader epoch that a log has got after `previous`.
+    #[cold]
+    #[inline(never)]
+    fn await_epoch_syncs(&mut self, call: &FetchCall, ix: PartitionIx, previous: Option<i32>) {
+        let Some(fetcher) = self.fetchers.get_by_call(call) else { return };
+        let log = self.table.get(ix).log();
+        for _ in log.epochs().iter().rev().take_while(|entry| Some(entry.epoch) > previous) {
+            fetcher.epoch_syncs.push(log.dir());
         }
     }
 
@@ -512,8 +532,9 @@ impl ReplicaManager {
         })
     }
 
-    /// Resumes partitions whose backoff has elapsed.
-    pub(super) fn resume_delayed(&mut self, now: Instant) {
+    /// Resumes partitions whose backoff has elapsed, and fetchers that have waited for the disk.
+    pub(super) fn resume_delayed(&mut self, ctx: &mut Ctx<'_>) {
+        let now = ctx.now.mono;
         if self.fetchers.deadline().is_none_or(|at| at > now) {
             return;
         }
@@ -529,6 +550,10 @@ impl ReplicaManager {
             }
             if fetcher.quota_check_at.is_some_and(|at| at <= now) {
                 fetcher.quota_check_at = None;
+                any = true;
+            }
+            if fetcher.epoch_syncs.deadline().is_some_and(|at| at <= now) {
+                fetcher.epoch_syncs.advance(now, ctx.disk);
                 any = true;
             }
             if any && !to_send.contains(leader) {

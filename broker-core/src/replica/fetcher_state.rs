@@ -8,6 +8,7 @@ use wire::sans_io::Instant;
 use wire::sorted::{Cursor, SortedMap};
 use wire::{ErrorCode, Uuid};
 
+use super::epoch_syncs::EpochSyncs;
 use super::partition::{Partition, PartitionIx};
 use super::session::{FINAL_EPOCH, INVALID_SESSION_ID, next_epoch};
 use super::slab::Slab;
@@ -81,6 +82,7 @@ pub(super) struct Fetcher {
     pub in_flight: bool,
     /// Number of pending ListOffsets requests and flushes. Kafka's fetcher blocks on these too.
     pub blocking_ops: u32,
+    pub epoch_syncs: EpochSyncs,
 }
 
 impl Fetcher {
@@ -101,12 +103,14 @@ impl Fetcher {
             quota_check_at: None,
             in_flight: false,
             blocking_ops: 0,
+            epoch_syncs: EpochSyncs::default(),
         }
     }
 
-    /// Returns the earliest time at which a delayed or throttled partition can be retried.
+    /// Returns the earliest time at which a delayed or throttled partition can be retried, or a wait for the disk ends.
     pub fn deadline(&self) -> Option<Instant> {
-        self.delayed.first().map(|(until, _)| *until).into_iter().chain(self.quota_check_at).min()
+        let delayed = self.delayed.first().map(|(until, _)| *until);
+        Instant::soonest([delayed, self.quota_check_at, self.epoch_syncs.deadline()])
     }
 
     #[inline]

@@ -39,6 +39,7 @@ mod caught_up;
 mod changes;
 mod cleaning;
 mod delete_records;
+mod epoch_syncs;
 mod fast_path;
 mod fetch;
 mod fetch_codec;
@@ -336,7 +337,7 @@ impl ReplicaManager {
             self.alter.retry_at,
             self.assignments.send_at,
             self.storage.deadline(),
-            self.backlog.resume_at,
+            self.backlog.pause.resume_at,
         ];
         if rare.iter().all(Option::is_none) { frequent } else { frequent.or_sooner(Instant::soonest(rare)) }
     }
@@ -369,12 +370,12 @@ impl ReplicaManager {
             }
         }
         self.run_log_timers(ctx);
-        self.resume_delayed(now);
+        self.resume_delayed(ctx);
         if self.alter.retry_at.is_some_and(|at| at <= now) {
             self.alter.retry_at = None;
         }
         self.remove_deleted_logs(ctx);
-        if self.backlog.resume_at.is_some_and(|at| at <= now) {
+        if self.backlog.pause.resume_at.is_some_and(|at| at <= now) {
             self.apply_backlog(ctx, image);
         }
         self.run_periodic_tasks(ctx, image);

@@ -16,6 +16,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use wire::sans_io::Nanos;
 
 use super::{Disk, DiskError, FileId, Ticket};
 use content::Content;
@@ -113,6 +114,7 @@ pub struct MemDisk {
     manual: bool,
     faults: Vec<Fault>,
     capacity: Option<u64>,
+    replace_time: Nanos,
 }
 
 const ROOT: Inode = 0;
@@ -138,6 +140,7 @@ impl MemDisk {
             manual: false,
             faults: Vec::new(),
             capacity: None,
+            replace_time: Nanos::ZERO,
         }
     }
 
@@ -200,6 +203,11 @@ impl MemDisk {
     /// Limits the total size of all files. Appends beyond the limit fail with [`DiskError::Full`].
     pub fn set_capacity(&mut self, bytes: Option<u64>) {
         self.capacity = bytes;
+    }
+
+    /// Sets the result of `Disk::replace_time`, as on a slow disk.
+    pub fn set_replace_time(&mut self, time: Nanos) {
+        self.replace_time = time;
     }
 
     /// Simulates `kill -9`: open files and tickets are dropped, and the page cache survives.

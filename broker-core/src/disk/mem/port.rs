@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::Rope;
+use wire::sans_io::Nanos;
 
 use super::super::{Disk, DiskError, FileId, Ticket};
 use super::content::Content;
@@ -177,5 +178,9 @@ impl Disk for MemDisk {
 
     fn exists(&mut self, path: &str) -> bool {
         self.lookup(path).is_some()
+    }
+
+    fn replace_time(&mut self, _dir: &str) -> Nanos {
+        self.replace_time
     }
 }

@@ -4,6 +4,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 use wire::records::{MetadataRecord, RemoveTopicRecord};
+use wire::sans_io::Nanos;
 use wire::{ErrorCode, Uuid};
 
 use super::super::ReplicaRole;
@@ -192,6 +193,49 @@ fn nothing_is_appended_before_the_epoch_is_durable() {
 }
 
 /// A follower removes the empty epoch from its time as leader, without truncating any record.
+const FOLLOWED_PARTITIONS: i32 = 10;
+
+/// Returns a cluster whose follower gets the first record of each partition in one response, on a slow disk.
+fn with_slow_follower(replace_time: Nanos) -> Cluster {
+    let mut c = Cluster::new(2);
+    c.create_topic(&[1, 2], 1);
+    (1..FOLLOWED_PARTITIONS).for_each(|partition| c.add_partition(partition, &[1, 2]));
+    c.run_ms(1_000);
+    c.disk_mut(2).set_replace_time(replace_time);
+
+    let mut request = produce_request(1, 30_000, 0, keyed("a"));
+    for partition in 1..FOLLOWED_PARTITIONS {
+        let mut other = produce_request(1, 30_000, partition, keyed("a"));
+        request.topic_data[0].partition_data.append(&mut other.topic_data[0].partition_data);
+    }
+    c.send_request(1, 12, &request);
+    c
+}
+
+#[test]
+fn a_follower_syncs_the_leader_epochs_of_its_partitions_in_turn() {
+    let mut c = with_slow_follower(Nanos::from_millis(300));
+    c.run_ms(100);
+    let sent = c.produce(1, -1, &["b"]);
+    c.run_ms(4_000);
+    assert_eq!(c.latency_ms(sent) / 100, 29, "ten syncs take 3 s, and began 100 ms earlier");
+
+    let sent = c.produce(1, -1, &["c"]);
+    c.run_ms(100);
+    assert!(c.produced(sent).is_some(), "only the first record of an epoch waits");
+}
+
+#[test]
+fn a_follower_fetches_again_soon_after_its_disk_has_recovered() {
+    let mut c = with_slow_follower(Nanos::from_secs(60));
+    c.run_ms(2_000);
+    assert_eq!(c.high_watermark(1), 0);
+
+    c.disk_mut(2).set_replace_time(Nanos::ZERO);
+    c.run_ms(600);
+    assert_eq!(c.high_watermark(1), 1);
+}
+
 #[test]
 fn empty_epoch_is_truncated_and_does_not_block_clean_shutdown() {
     let mut c = Cluster::new(2);
