@@ -120,6 +120,7 @@ impl CommonConfig {
     pub fn metadata(&self, allow_auto_create: bool) -> MetadataSettings {
         MetadataSettings {
             max_age: self.metadata_max_age,
+            max_idle: None,
             retry_backoff: self.retry_backoff,
             rebootstrap_after: self.rebootstrap_after,
             allow_auto_create,
@@ -212,6 +213,8 @@ pub struct ProducerConfig {
     pub max_block: Nanos,
     /// `max.in.flight.requests.per.connection`.
     pub max_in_flight: usize,
+    /// `metadata.max.idle.ms`; `None` if topics are never forgotten.
+    pub metadata_max_idle: Option<Nanos>,
     /// `max.request.size`, in bytes.
     pub max_request_size: usize,
     /// `partitioner.adaptive.partitioning.enable`.
@@ -260,6 +263,7 @@ impl ProducerConfig {
             linger: values.millis("linger.ms"),
             max_block: values.millis("max.block.ms"),
             max_in_flight: values.long("max.in.flight.requests.per.connection") as usize,
+            metadata_max_idle: Some(values.millis("metadata.max.idle.ms")),
             max_request_size: values.long("max.request.size") as usize,
             adaptive_partitioning: values.flag("partitioner.adaptive.partitioning.enable"),
             availability_timeout: values.millis("partitioner.availability.timeout.ms"),

@@ -5,6 +5,9 @@
 //! (KIP-320), unless the topic was deleted and recreated. Produce and Fetch responses may also carry the new
 //! leader (KIP-951).
 //!
+//! A producer's cache forgets a topic that a response finds unused for `metadata.max.idle.ms`, and requests it again
+//! at its next use (`ProducerMetadata.java`).
+//!
 //! This module only caches and schedules refreshes; [`crate::net`] sends the requests.
 
 #[cfg(test)]
@@ -66,6 +69,23 @@ pub struct Topic {
     pub partitions: Vec<Partition>,
     /// True if a response since the last bootstrap has covered the topic.
     pub resolved: bool,
+    usage: TopicUsage,
+}
+
+/// A producer's use of a topic, which decides how long the topic stays cached (`ProducerMetadata.retainTopic`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TopicUsage {
+    /// Nothing was ever sent to the topic. It stays, as do all topics of other clients.
+    Untracked,
+    /// The topic stays at least for the next response that covers it.
+    New {
+        last_used: Instant,
+    },
+    Active {
+        last_used: Instant,
+    },
+    /// The topic is not requested, and has no partitions.
+    Forgotten,
 }
 
 /// Settings for metadata refreshes.
@@ -73,6 +93,8 @@ pub struct Topic {
 pub struct MetadataSettings {
     /// `metadata.max.age.ms`.
     pub max_age: Nanos,
+    /// `metadata.max.idle.ms`; `None` for clients other than producers.
+    pub max_idle: Option<Nanos>,
     /// `retry.backoff.ms`, `retry.backoff.max.ms`.
     pub retry_backoff: Backoff,
     /// `metadata.recovery.rebootstrap.trigger.ms`.
@@ -135,6 +157,15 @@ impl TopicPattern {
     }
 }
 
+impl Topic {
+    /// Makes the topic unknown. Its id stays, because responses in flight refer to it.
+    fn clear(&mut self) {
+        self.partitions.clear();
+        self.error = ErrorCode::NONE;
+        self.resolved = false;
+    }
+}
+
 impl Metadata {
     /// Creates an empty cache that has only the bootstrap servers.
     pub fn new(bootstrap: Vec<Endpoint>, settings: MetadataSettings) -> Metadata {
@@ -181,12 +212,33 @@ impl Metadata {
             error: ErrorCode::NONE,
             partitions: Vec::new(),
             resolved: false,
+            usage: TopicUsage::Untracked,
         });
+        self.request_update_for_new_topic();
+        index
+    }
+
+    /// Restarts a topic's `metadata.max.idle.ms`. A forgotten topic is requested immediately (`ProducerMetadata.add`).
+    #[inline]
+    pub fn mark_used(&mut self, index: TopicIndex, now: Instant) {
+        let topic = &mut self.topics[index.0 as usize];
+        match &mut topic.usage {
+            TopicUsage::New { last_used } | TopicUsage::Active { last_used } => *last_used = now,
+            TopicUsage::Untracked if topic.resolved => topic.usage = TopicUsage::Active { last_used: now },
+            TopicUsage::Untracked => topic.usage = TopicUsage::New { last_used: now },
+            TopicUsage::Forgotten => {
+                topic.usage = TopicUsage::New { last_used: now };
+                self.request_update_for_new_topic();
+            }
+        }
+    }
+
+    #[cold]
+    fn request_update_for_new_topic(&mut self) {
         self.needs_update = true;
         self.no_progress = 0;
         self.not_before = Instant(0);
         self.added_in_flight = self.in_progress;
-        index
     }
 
     /// Sets or clears the pattern. With a pattern, all topics are requested and matching ones are added.
@@ -308,11 +360,7 @@ impl Metadata {
             .rev()
             .map(|(i, to)| Broker { id: -1 - i as i32, endpoint: to.clone(), rack: None })
             .collect();
-        for topic in &mut self.topics {
-            topic.partitions.clear();
-            topic.error = ErrorCode::NONE;
-            topic.resolved = false;
-        }
+        self.topics.iter_mut().for_each(Topic::clear);
         self.controller = None;
         self.needs_update = true;
         self.attempt_started_at = None;
@@ -351,7 +399,7 @@ impl Metadata {
     /// Builds the request for all cached topics at the given API version.
     pub fn request(&self, version: i16) -> MetadataRequest<'_> {
         let mut topics = Vec::with_capacity(self.topics.len());
-        for topic in &self.topics {
+        for topic in self.topics.iter().filter(|topic| topic.usage != TopicUsage::Forgotten) {
             topics
                 .push(MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(Cow::Borrowed(&*topic.name)) });
         }
@@ -395,7 +443,7 @@ impl Metadata {
         let mut changed = self.update_brokers(response);
         for topic in &response.topics {
             self.add_matching(topic);
-            changed |= self.update_topic(topic);
+            changed |= self.update_topic(now, topic);
         }
         if self.pattern.is_some() {
             changed |= self.mark_missing_topics(response);
@@ -499,11 +547,24 @@ impl Metadata {
         changed
     }
 
-    fn update_topic(&mut self, reported: &MetadataResponseTopic<'_>) -> bool {
+    fn update_topic(&mut self, now: Instant, reported: &MetadataResponseTopic<'_>) -> bool {
         let Some(&index) = reported.name.as_deref().and_then(|name| self.by_name.get(name)) else {
             return false;
         };
         let topic = &mut self.topics[index.0 as usize];
+        let is_idle =
+            |last_used| self.settings.max_idle.is_some_and(|max_idle| now.since(last_used) >= max_idle);
+        match topic.usage {
+            TopicUsage::Forgotten => return false,
+            TopicUsage::Active { last_used } if is_idle(last_used) => {
+                topic.usage = TopicUsage::Forgotten;
+                topic.clear();
+                return true;
+            }
+            TopicUsage::New { last_used } => topic.usage = TopicUsage::Active { last_used },
+            TopicUsage::Active { .. } | TopicUsage::Untracked => {}
+        }
+
         let first = !core::mem::replace(&mut topic.resolved, true);
         let error = ErrorCode(reported.error_code);
         let error_changed = topic.error != error;

@@ -14,6 +14,7 @@ use crate::testing::{ms, rng};
 fn metadata() -> Metadata {
     let settings = MetadataSettings {
         max_age: Nanos::from_secs(300),
+        max_idle: None,
         retry_backoff: Backoff::from_millis(100, 1000),
         rebootstrap_after: Nanos::from_secs(300),
         allow_auto_create: true,

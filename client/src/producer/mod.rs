@@ -46,7 +46,7 @@ use crate::config::ProducerConfig;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, FailureOutcome, Receipt, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
-use crate::metadata::{Topic, TopicIndex};
+use crate::metadata::{MetadataSettings, Topic, TopicIndex};
 use crate::net::NetworkClient;
 use crate::random::fork;
 use accumulator::{Accumulator, SlotIndex};
@@ -135,7 +135,7 @@ impl Producer {
         let net = NetworkClient::new(
             bootstrap,
             config.common.net(client_id, config.max_in_flight),
-            config.common.metadata(true),
+            MetadataSettings { max_idle: config.metadata_max_idle, ..config.common.metadata(true) },
             rng,
         );
         let accumulator = Accumulator::new(&config);
@@ -181,7 +181,7 @@ impl Producer {
         self.accumulator.set_mode(mode);
     }
 
-    /// Returns the index of a topic and includes it in all future metadata requests.
+    /// Returns the index of a topic and includes it in metadata requests, unless it is idle for `metadata.max.idle.ms`.
     pub fn topic(&mut self, name: &str) -> TopicIndex {
         self.net.metadata.add_topic(name)
     }
@@ -309,7 +309,10 @@ impl Producer {
         out: &mut Outputs,
     ) -> Result<i32, SendError> {
         match self.send_fast_path(topic, record) {
-            Some(partition) => Ok(partition),
+            Some(partition) => {
+                self.net.metadata.mark_used(topic, now.mono);
+                Ok(partition)
+            }
             None => self.send_general(now, topic, record, out),
         }
     }
@@ -338,6 +341,11 @@ impl Producer {
         record: &NewRecord<'_>,
         out: &mut Outputs,
     ) -> Result<i32, SendError> {
+        // `KafkaProducer.waitOnMetadata` rejects an invalid topic before it records the use.
+        if self.net.metadata.topic(topic).error != ErrorCode::INVALID_TOPIC_EXCEPTION {
+            self.net.metadata.mark_used(topic, now.mono);
+        }
+
         let rejection = self.transactions.as_ref().and_then(Transactions::send_error);
         if let Some(error) = rejection.or_else(|| self.idempotence.error()) {
             self.blocked_since = None;

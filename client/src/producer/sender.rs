@@ -89,7 +89,9 @@ impl Producer {
             if self.suspends_batches() {
                 return true;
             }
-            if self.accumulator.has_leaderless() {
+            // The leader may be unknown because the topic was forgotten while its batches waited.
+            for topic in self.accumulator.leaderless_topics() {
+                self.net.metadata.mark_used(topic, now);
                 self.net.metadata.request_update();
             }
 

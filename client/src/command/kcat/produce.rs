@@ -141,6 +141,8 @@ impl KcatProducer {
         let mut plan = Plan::new(&args)?;
         normalize_settings(ClientKind::Producer, &mut plan.settings, &spec.config);
         let config = ProducerConfig::parse(&plan.settings).map_err(|error| format!("% ERROR: {error}"))?;
+        // `metadata.max.idle.ms` is a setting of Java's producer, which librdkafka does not have.
+        let config = ProducerConfig { metadata_max_idle: None, ..config };
         let brokers = spec.bootstrap_servers(args.value('b').unwrap_or_default());
         let brokers = brokers.map_err(|_| "% ERROR: Local: All broker connections are down")?;
         let mut producer = Producer::new(config, "rdkafka", brokers, fork(rng));

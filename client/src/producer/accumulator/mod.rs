@@ -230,9 +230,10 @@ impl Accumulator {
             .filter_map(|slot| Some((slot.partition.partition, slot.queue.front()?.first_message()?.number)))
     }
 
-    /// Returns true if any batch is waiting for an unknown leader.
-    pub fn has_leaderless(&self) -> bool {
-        !self.leaderless.is_empty()
+    /// Returns the topic of each partition whose batches are waiting for an unknown leader.
+    #[inline]
+    pub fn leaderless_topics(&self) -> impl Iterator<Item = TopicIndex> {
+        self.leaderless.iter().map(|&index| self.slot(index).topic)
     }
 
     /// Returns true if no slot has a failed batch that may or may not be in the log.

@@ -2,6 +2,7 @@
 
 mod fast_path;
 mod idempotence;
+mod idle_topics;
 mod transactions;
 mod wakeups;
 
