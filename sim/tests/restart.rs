@@ -59,3 +59,23 @@ fn an_explicit_start_replaces_the_restart() {
     ]));
     assert_eq!(starts(&report), [0.0, 2.0]);
 }
+
+#[test]
+fn start_waits_for_the_exit_of_a_client_that_is_stopping() {
+    // The producer cannot close before its broker is back, so the step must start the broker first.
+    let report = run(json!([
+        { "wait": "1s" }, { "kill": "broker-1" },
+        { "wait": "1s" }, { "stop": "shop", "wait": false }, { "start": ["shop", "broker-1"] },
+        { "wait": "1s" },
+    ]));
+    let starts = starts(&report);
+    assert!(matches!(starts[..], [0.0, second] if second > 2.0), "{starts:?}");
+}
+
+#[test]
+fn start_waits_for_the_exit_of_a_node_that_is_stopping() {
+    run(json!([
+        { "wait": "1s" }, { "stop": "broker-1", "wait": false }, { "start": "broker-1" },
+        { "expect": { "client": "shop", "acked": { "at_least": 50 } }, "within": "30s" },
+    ]));
+}

@@ -210,7 +210,22 @@ impl ScenarioRunner {
         // A scenario cannot know which node an intercept has killed.
         let starts_only_those_down = matches!(targets, [Target::Name(name)] if name == "brokers" || name == "controllers")
             && !step.reconfigures();
-        for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
+        let mut names = self.resolve_step(env.probe(), step, &action, targets, report)?;
+        // A shutdown may be waiting for another of these processes, as a consumer's last commit waits for a broker.
+        names.sort_by_key(|name| stopping_process(env.probe(), name).is_some());
+
+        for name in names {
+            // As with `systemctl start`, the new process starts once the old one has exited.
+            if let Some(old) = stopping_process(env.probe(), &name).filter(|_| !starts_only_those_down) {
+                let has_exited = self.await_exit(env, &[old])?;
+                if !has_exited && !self.replay.has_diverged {
+                    return Err(RunFailure::in_verb(
+                        "start",
+                        format!("{name} did not stop within 10 minutes"),
+                    ));
+                }
+            }
+
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
             if alive && (self.replay.has_diverged || starts_only_those_down) {
@@ -343,6 +358,11 @@ impl ScenarioRunner {
         }
         Ok(())
     }
+}
+
+/// Returns the process of this name if it is shutting down after SIGTERM.
+fn stopping_process(probe: &impl ClusterProbe, name: &str) -> Option<ProcId> {
+    probe.process(name).filter(|proc| probe.process_state(*proc) == ProcState::Stopping)
 }
 
 fn disks<E: Environment>(env: &mut E) -> Result<&mut Simulation, RunFailure> {

@@ -90,8 +90,9 @@ pub(super) static START: VerbSpec = VerbSpec {
     key: opt(
         "start",
         TARGETS,
-        "Starts nodes or clients that are down. `\"brokers\"` starts every broker that is down, and \
-         `\"controllers\"` every such controller.",
+        "Starts nodes or clients that are down. If one is still shutting down, the step first waits for its exit, \
+         for up to 10 minutes. `\"brokers\"` starts only the brokers that are down, and `\"controllers\"` only such \
+         controllers.",
     ),
     extra_keys: &["cluster", "topics", "config", "unset", "address", "kafka"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),
