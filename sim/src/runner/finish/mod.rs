@@ -208,8 +208,9 @@ impl ScenarioRunner {
         let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
         for id in self.cluster_ids() {
             self.select(id);
-            // A program's results count only once a consumer can read them.
-            if has_delivery {
+            // A program's results count only once a consumer can read them. And a recovered cluster has appended the
+            // marker of each transaction, but the reader gets past one only when it is replicated.
+            if has_delivery || (restores && self.has_open_transactions(env.probe())) {
                 self.await_high_watermarks(env)?;
             }
             self.final_read(env).await?;
