@@ -243,16 +243,10 @@ fn with_older_copy(older: &str) -> TestCluster {
 }
 
 #[test]
-fn duplicate_logs_are_rejected_until_one_is_removed() {
+fn duplicate_log_in_the_assigned_directory_is_used() {
     let mut lab = with_older_copy("a/t-0");
     start(&mut lab);
-    let (_, reason) = lab.halts.pop().expect("the broker refuses to start");
-    assert!(reason.starts_with("Duplicate log directories for t-0"), "{reason}");
-    assert!(reason.contains("The controller has assigned b/t-0"), "{reason}");
-
-    lab.disk(BROKER).remove("a/t-0").unwrap();
-    start(&mut lab);
-    assert_eq!((log(&lab).dir(), log(&lab).log_end_offset()), ("b/t-0", 9));
+    assert_eq!((log(&lab).log_end_offset(), names(&mut lab, "a", "-stray").len()), (9, 1));
 }
 
 #[test]

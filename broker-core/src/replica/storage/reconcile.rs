@@ -55,8 +55,8 @@ impl ReplicaManager {
         assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.storage.dirs[dir].id)
     }
 
-    /// Of several logs of a partition, keeps the one with its current topic id. Two such logs remain if a move between
-    /// log directories is interrupted between its two renames. The broker then refuses to start (`LogManager.loadLog`).
+    /// Keeps one of several logs of a partition. Kafka refuses to start with two logs of the same topic id;
+    /// here that happens only if the metadata does not identify the one in use.
     fn choose_copy(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -68,28 +68,39 @@ impl ReplicaManager {
         let assigned = |copy: &UnclaimedLog| self.assigned_directory(image, topic, copy.topic_id, partition);
         let copies = self.storage.unclaimed.range(all);
         let valid: Vec<_> = copies.clone().filter(|(_, copy)| assigned(copy).is_some()).collect();
-        if let [(_, first), (_, second), ..] = &valid[..] {
-            let describe = |log: &Log| format!("{} (log end offset {})", log.dir(), log.log_end_offset());
-            let known = valid.iter().find(|(_, copy)| self.is_assigned_directory(copy.dir, assigned(copy)));
-            let hint = match known {
-                Some((_, copy)) => format!("The controller has assigned {}", copy.log.dir()),
-                None => "The controller does not know which one was in use".into(),
-            };
-            return Err(format!(
-                "Duplicate log directories for {topic}-{partition} are found in both {} and {}. {hint}. Remove the \
-                 outdated one and start the broker again.",
-                describe(&first.log),
-                describe(&second.log)
-            ));
-        }
-
-        let chosen = valid.first().map(|(key, _)| key.2);
-        let unused: Vec<_> = copies.map(|(key, _)| key.clone()).filter(|key| Some(key.2) != chosen).collect();
+        let known: Vec<_> =
+            valid.iter().filter(|(_, copy)| self.is_assigned_directory(copy.dir, assigned(copy))).collect();
+        let chosen = match (&valid[..], &known[..]) {
+            ([], _) => None,
+            ([(key, _)], _) | (_, &[(key, _)]) => Some(key.2),
+            ([(_, first), (_, second), ..], _) => {
+                let describe = |log: &Log| format!("{} (log end offset {})", log.dir(), log.log_end_offset());
+                return Err(format!(
+                    "Duplicate log directories for {topic}-{partition} are found in both {} and {}, and the controller \
+                     does not know which one was in use. Remove the outdated one and start the broker again.",
+                    describe(&first.log),
+                    describe(&second.log)
+                ));
+            }
+        };
+        let duplicate = chosen.map(|copy| {
+            let used = &self.storage.unclaimed[&(topic.clone(), partition, copy)].log;
+            format!("is a duplicate of the assigned log {}", used.dir())
+        });
+        let unused: Vec<_> = (copies.filter(|(key, _)| Some(key.2) != chosen))
+            .map(|(key, copy)| (key.clone(), duplicate.as_deref().filter(|_| assigned(copy).is_some())))
+            .collect();
         // A failed rename takes the directory offline and removes its logs from `unclaimed`.
-        for key in unused {
+        for (key, reason) in unused {
             if let Some(copy) = self.storage.unclaimed.remove(&key) {
                 copy.log.close_files(ctx.disk);
-                self.rename_to_stray(ctx, copy.dir, copy.log.dir(), (topic, partition), NOT_ASSIGNED);
+                self.rename_to_stray(
+                    ctx,
+                    copy.dir,
+                    copy.log.dir(),
+                    (topic, partition),
+                    reason.unwrap_or(NOT_ASSIGNED),
+                );
             }
         }
         if let Some(used) =
