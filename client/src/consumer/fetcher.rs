@@ -39,7 +39,7 @@ impl Consumer {
             .map(|(&node, _)| node)
             .collect();
         for node in nodes {
-            if self.net.metadata.broker(node).is_none() && !self.keeps_fetching_from_removed(node) {
+            if self.net.metadata.broker(node).is_none() && !self.handle_removed_broker(node) {
                 continue;
             }
             if self.net.ready(now, node, out).is_err() {
@@ -65,7 +65,7 @@ impl Consumer {
     /// (`AbstractFetch.maybeNodeForPosition`). A preferred read replica is given up (`selectReadReplica`).
     #[cold]
     #[inline(never)]
-    fn keeps_fetching_from_removed(&mut self, node: i32) -> bool {
+    fn handle_removed_broker(&mut self, node: i32) -> bool {
         if self.partitions.values().any(|state| state.preferred.is_some_and(|(replica, _)| replica == node)) {
             self.clear_preferred_replicas(|replica, _| replica == node);
             self.net.metadata.request_update();

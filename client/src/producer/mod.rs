@@ -232,7 +232,10 @@ impl Producer {
     pub fn next_deadline(&self) -> Option<Instant> {
         let blocked = self.blocked_since.map(|since| since + self.config.max_block);
         let transactions = self.transactions.as_ref().and_then(Transactions::deadline);
-        let batches = self.accumulator.deadline().filter(|_| !self.suspends_batches());
+        let batches = match self.suspends_batches() {
+            true => self.accumulator.next_expiry().filter(|_| self.closing),
+            false => self.accumulator.deadline(),
+        };
         Instant::soonest([
             blocked,
             transactions,

@@ -81,12 +81,16 @@ impl Producer {
     }
 
     /// Sends the batches that are ready, and fails those that have expired (`Sender.sendProducerData`). Returns true
-    /// if that is suspended.
+    /// if the sender [suspends its batches](Self::suspends_batches) instead.
     #[inline]
     fn drive_batches(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         while self.update_identity(now, out) {
             self.fail_unsent(out);
             if self.suspends_batches() {
+                // Java's `close()` would wait for ever. An application gives it a timeout, which fails the batches.
+                if self.closing {
+                    self.fail_expired_batches(now, out);
+                }
                 return true;
             }
             // The leader may be unknown because the topic was forgotten while its batches waited.
@@ -97,10 +101,13 @@ impl Producer {
 
             // Java drains once before it looks for expired batches, so it can send one that is overdue, but no second.
             let has_expired = self.accumulator.has_expired(now);
-            while self.accumulator.has_due(now) && self.send_ready_batches(now, codecs, out) && !has_expired {
+            while self.accumulator.has_due(now) && self.send_ready_batches(now, codecs, out) {
+                if has_expired {
+                    break;
+                }
             }
-            while has_expired && let Some((slot, batch)) = self.accumulator.expire(now) {
-                self.on_batch_expired(now, slot, batch, out);
+            if has_expired {
+                self.fail_expired_batches(now, out);
             }
 
             if !has_expired && !self.needs_identity_update() && !self.must_fail_unsent() {
@@ -110,11 +117,17 @@ impl Producer {
         false
     }
 
+    fn fail_expired_batches(&mut self, now: Instant, out: &mut Outputs) {
+        while let Some((slot, batch)) = self.accumulator.expire(now) {
+            self.on_batch_expired(now, slot, batch, out);
+        }
+    }
+
     /// Returns true while batches are neither sent nor expired, because the sender waits for a producer id or for a
     /// coordinator: `Sender.runOnce` then returns before `sendProducerData`. So a batch can outlive
     /// `delivery.timeout.ms`. A failed login is an exception that ends the wait.
     #[inline]
-    pub(super) fn suspends_batches(&self) -> bool {
+    pub(crate) fn suspends_batches(&self) -> bool {
         self.awaits_transaction_request() && self.net.login_error().is_none()
     }
 

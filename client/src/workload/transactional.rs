@@ -294,6 +294,8 @@ impl TransactionalClient {
             State::Flushing if self.producer.must_abort() || self.producer.incomplete() == 0 => {
                 self.abort(now)
             }
+            // Without a coordinator, the flush would never end.
+            State::Flushing if self.stop_requested && self.producer.suspends_batches() => self.abort(now),
             State::Flushing => false,
             State::SendingOffsets => match self.producer.take_transaction_result() {
                 None => false,

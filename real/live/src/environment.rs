@@ -216,6 +216,7 @@ impl Environment for RealEnvironment<'_> {
         inputs: &ConditionInputs,
         mut done: impl FnMut(&ScenarioRunner, &Self) -> bool,
     ) -> Result<bool, RunFailure> {
+        let awaits_metadata = inputs.metadata;
         let inputs = &runner.with_inputs_of_invariants(inputs);
         let inbox = &self.real.inbox;
         while !inbox.is_closed() {
@@ -227,9 +228,9 @@ impl Environment for RealEnvironment<'_> {
             }
             self.check_invariants()?;
             runner.examine_invariants(self);
-            // The runner still has the leaders and ISRs of an earlier snapshot, from before the brokers' absence.
+            // No broker has caught up yet, so the runner's leaders and ISRs are outdated.
             let is_stale = self.snapshot.awaits_metadata && self.snapshot.unfenced_brokers.is_some();
-            if !(inputs.metadata && is_stale) && done(runner, self) {
+            if !(awaits_metadata && is_stale) && done(runner, self) {
                 return Ok(true);
             }
             if started >= deadline {

@@ -192,7 +192,6 @@ fn nothing_is_appended_before_the_epoch_is_durable() {
     assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
 }
 
-/// A follower removes the empty epoch from its time as leader, without truncating any record.
 const FOLLOWED_PARTITIONS: i32 = 10;
 
 /// Returns a cluster whose follower gets the first record of each partition in one response, on a slow disk.
@@ -236,6 +235,7 @@ fn a_follower_fetches_again_soon_after_its_disk_has_recovered() {
     assert_eq!(c.high_watermark(1), 1);
 }
 
+/// A follower removes the empty epoch from its time as leader, without truncating any record.
 #[test]
 fn empty_epoch_is_truncated_and_does_not_block_clean_shutdown() {
     let mut c = Cluster::new(2);

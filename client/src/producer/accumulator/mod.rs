@@ -399,8 +399,12 @@ impl Accumulator {
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready_at.first().map(|&(time, _)| time);
-        let expires = self.expiry.front().map(|&(created, _, _)| created + self.delivery_timeout);
-        crate::net::min_deadline(ready, expires)
+        crate::net::min_deadline(ready, self.next_expiry())
+    }
+
+    #[inline]
+    pub fn next_expiry(&self) -> Option<Instant> {
+        self.expiry.front().map(|&(created, _, _)| created + self.delivery_timeout)
     }
 
     // --- draining

@@ -211,20 +211,10 @@ impl ScenarioRunner {
         let starts_only_those_down = matches!(targets, [Target::Name(name)] if name == "brokers" || name == "controllers")
             && !step.reconfigures();
         let mut names = self.resolve_step(env.probe(), step, &action, targets, report)?;
-        // A shutdown may be waiting for another of these processes, as a consumer's last commit waits for a broker.
-        names.sort_by_key(|name| stopping_process(env.probe(), name).is_some());
 
-        for name in names {
-            // As with `systemctl start`, the new process starts once the old one has exited.
-            if let Some(old) = stopping_process(env.probe(), &name).filter(|_| !starts_only_those_down) {
-                let has_exited = self.await_exit(env, &[old])?;
-                if !has_exited && !self.replay.has_diverged {
-                    return Err(RunFailure::in_verb(
-                        "start",
-                        format!("{name} did not stop within 10 minutes"),
-                    ));
-                }
-            }
+        while !names.is_empty() {
+            let next = if starts_only_those_down { 0 } else { self.await_startable(env, &names)? };
+            let name = names.remove(next);
 
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
@@ -333,6 +323,25 @@ impl ScenarioRunner {
         procs: &[ProcId],
     ) -> Result<bool, RunFailure> {
         self.run_until(env, STOP_TIMEOUT, |_, probe| !procs.iter().any(|proc| probe.is_alive(*proc)))
+    }
+
+    /// Returns the index of the first of these processes that is not stopping.
+    ///
+    /// As with `systemctl start`, a new process starts once the old one has exited. A shutdown may be waiting for another
+    /// of the processes, as a consumer's last commit waits for a broker, so whichever exits first starts first.
+    fn await_startable<E: Environment>(
+        &mut self,
+        env: &mut E,
+        names: &[String],
+    ) -> Result<usize, RunFailure> {
+        let startable =
+            |probe: &E::Probe| names.iter().position(|name| stopping_process(probe, name).is_none());
+        if startable(env.probe()).is_none() {
+            self.run_until(env, STOP_TIMEOUT, |_, probe| startable(probe).is_some())?;
+        }
+
+        let timed_out = || RunFailure::liveness(format!("{} did not stop within 10 minutes", names[0]));
+        startable(env.probe()).or(self.replay.has_diverged.then_some(0)).ok_or_else(timed_out)
     }
 
     /// Records that a step is about to destroy data on these nodes. If the step is `covered` and enough other nodes have
