@@ -1,7 +1,7 @@
 //! The checks of a command in suites, one for each file, and how a CI system is to show each. [`crate::junit`],
 //! [`crate::github`] and [`crate::sarif`] serialize them.
 
-use account::{Check, Remark, RunReport, UNFINISHED, Verdict};
+use account::{Check, Finding, Remark, RunReport, Severity, UNFINISHED, Verdict};
 
 /// The rules of the warnings about a program's crashes.
 pub const CRASH_WARNING: &str = "recovered-crash";
@@ -32,6 +32,8 @@ pub struct Suite {
     /// The text beside the verdict: what became of the messages, and which faults were applied.
     pub summary: Option<String>,
     pub checks: Vec<Check>,
+    /// The findings that fail no check. Only JUnit has a place for them that raises no alarm.
+    pub other_findings: Vec<Finding>,
 }
 
 /// Returns the verdict of a command, which its exit code and all its reports follow.
@@ -74,7 +76,7 @@ pub(crate) enum RemarkLevel {
 
 /// Returns the remarks that SARIF and GitHub show at their lines, each with its check.
 pub(crate) fn annotated(suite: &Suite, whole: Verdict) -> Vec<(&Check, RemarkLevel, &Remark)> {
-    let mut all = Vec::new();
+    let mut all: Vec<(&Check, RemarkLevel, &Remark)> = Vec::new();
     for check in &suite.checks {
         for remark in &check.remarks {
             let level = match Level::of(check, whole) {
@@ -84,7 +86,10 @@ pub(crate) fn annotated(suite: &Suite, whole: Verdict) -> Vec<(&Check, RemarkLev
                 Level::Skipped if remark.rule == UNFINISHED => continue,
                 Level::Passed | Level::Skipped => RemarkLevel::Warning,
             };
-            all.push((check, level, remark));
+            // A loss and the invariant that it breaks fail two checks with one finding.
+            if all.iter().all(|(.., known)| *known != remark) {
+                all.push((check, level, remark));
+            }
         }
     }
     all
@@ -97,7 +102,9 @@ impl Suite {
             name.push_str(&format!(" ({variant})"));
         }
         let summary = Some(report.verdict_text());
-        Suite { name, file, seconds: report.wall_seconds, summary, checks: report.checks() }
+        let mut other_findings = report.findings();
+        other_findings.retain(|finding| finding.severity > Severity::Undecided);
+        Suite { name, file, seconds: report.wall_seconds, summary, checks: report.checks(), other_findings }
     }
 
     /// Returns the suite of a scenario that could not be run: one error at `line`, or else at the first line.
@@ -127,6 +134,7 @@ impl Suite {
             seconds: 0.0,
             summary: None,
             checks: vec![check],
+            other_findings: Vec::new(),
         }
     }
 
@@ -148,7 +156,14 @@ pub(crate) fn example() -> Suite {
         Check::new("checkers", Verdict::Violation, vec![failure.clone(), Remark { error: true, ..failure }]),
         Check::unfinished("step 2: expect", Verdict::Undecided, "an earlier step failed"),
     ];
-    Suite { name: "a".to_owned(), file: "scenarios/a.json".to_owned(), seconds: 0.5, summary: None, checks }
+    Suite {
+        name: "a".to_owned(),
+        file: "scenarios/a.json".to_owned(),
+        seconds: 0.5,
+        summary: None,
+        checks,
+        other_findings: Vec::new(),
+    }
 }
 
 #[cfg(test)]

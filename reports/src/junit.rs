@@ -1,7 +1,7 @@
 //! JUnit XML, as read by Jenkins, GitLab and other CI systems.
 
 use account::plain::{sanitize, sanitize_line};
-use account::{Check, Remark, Verdict};
+use account::{Check, Finding, Remark, Verdict};
 
 use crate::ci::{Level, Suite};
 
@@ -30,8 +30,10 @@ fn suite(suite: &Suite, whole: Verdict) -> String {
     let name = attribute(&suite.name);
     let time = time(suite.seconds);
 
-    let summary =
-        suite.summary.iter().map(|text| format!("        <system-out>{}</system-out>\n", escape(text)));
+    let block = |it: &Finding| format!("{}: {}\n{}", it.severity.label(), it.claim, it.details());
+    let output = Vec::from_iter(suite.summary.iter().cloned().chain(suite.other_findings.iter().map(block)));
+    let summary = (!output.is_empty())
+        .then(|| format!("        <system-out>{}</system-out>\n", escape(&output.join("\n\n"))));
     let children: String =
         suite.checks.iter().map(|check| case(suite, check, whole)).chain(summary).collect();
     let content =

@@ -220,6 +220,7 @@ fn suite(comparison: &Comparison, file: &ScenarioFile, reproduce: &str, seconds:
         }
     };
     Suite {
+        other_findings: Vec::new(),
         name: comparison.scenario.clone(),
         file: file.path.display().to_string(),
         seconds,

@@ -93,6 +93,7 @@ impl Exploration<'_> {
 
     pub fn suite(&self) -> Suite {
         Suite {
+            other_findings: Vec::new(),
             name: "explore".to_owned(),
             file: "explore".to_owned(),
             seconds: self.info.wall_seconds,

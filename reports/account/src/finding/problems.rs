@@ -31,7 +31,7 @@ pub(super) fn first_of(report: &RunReport, finding: &Finding) -> Option<usize> {
 }
 
 fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
-    let (claim, rest) = problem.reason.split_once('\n').unwrap_or((&problem.reason, ""));
+    let (claim, rest) = claim_and_rest(&problem.reason);
     let bare = |verdict: Verdict| Finding {
         severity: if verdict.is_failure() { Severity::Error } else { Severity::Undecided },
         rule: verdict.name().to_owned(),
@@ -57,6 +57,15 @@ fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
         ProblemKind::IdleClients => bare(Verdict::Expectation),
         ProblemKind::UncheckedMessages => bare(Verdict::Undecided),
     })
+}
+
+/// Splits a reason after its first line. If that line ends with the heading of a quote, the heading goes with the quote.
+fn claim_and_rest(reason: &str) -> (&str, &str) {
+    let Some((first, rest)) = reason.split_once('\n') else { return (reason, "") };
+    match first.rsplit_once(". ").filter(|_| first.ends_with(':')) {
+        Some((claim, _)) => (claim, reason[claim.len() + 1..].trim_start()),
+        None => (first, rest),
+    }
 }
 
 /// Explains the failure that has ended the run.

@@ -16,6 +16,7 @@ impl Summary<'_> {
         let lines = [self.verdict_line(), self.limits()];
         let lines = lines.into_iter().chain(self.skipped_line()).chain(self.undecided_line());
         Suite {
+            other_findings: Vec::new(),
             name: format!("audit of {}", self.audit.scenario.name),
             file,
             seconds,

@@ -70,7 +70,14 @@ pub(crate) fn suites_of_runs(
         // The runs of all scenarios are interleaved, so each gets a share of the time.
         let share = if totals.runs == 0 { 1.0 } else { own.runs as f64 / totals.runs as f64 };
         let seconds = info.wall_seconds * share;
-        Suite { name: name.clone(), file: file.to_owned(), seconds, summary: summary_of_counts(own), checks }
+        Suite {
+            other_findings: Vec::new(),
+            name: name.clone(),
+            file: file.to_owned(),
+            seconds,
+            summary: summary_of_counts(own),
+            checks,
+        }
     };
 
     let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
