@@ -630,6 +630,23 @@ fn a_broken_bound_has_the_proof_of_its_outage_and_a_fix_with_which_it_holds() {
 }
 
 #[test]
+fn messages_that_retention_removes_unread_have_a_longer_retention_as_their_fix() {
+    let reader = json!({
+        "topics": ["orders"], "group": "billing", "commit": "after", "poison": { "shop-20": "90s" },
+        "config": { "auto.offset.reset": "earliest" },
+    });
+    let config = json!({ "retention.ms": 20_000, "segment.ms": 10_000 });
+    let report = investigated(json!({
+        "cluster": { "config": { "log.retention.check.interval.ms": 5000 } },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]], "config": config }],
+        "clients": { "shop": { "producer": { "rate": "2/s" } }, "reader": { "consumer": reader } },
+        "steps": [{ "wait": "150s" }],
+    }));
+    let fix = report.findings().remove(0).fix.expect("a rerun shows a fix");
+    assert!(fix.text.contains("retention.ms"), "{fix:?}");
+}
+
+#[test]
 fn an_outage_of_chaos_is_proved_if_it_breaks_a_bound() {
     let chaos = json!({ "chaos": { "for": "40s", "every": "1s..2s", "faults": { "kill": 1 } } });
     let report = investigated(bounded_failover("1500ms", chaos));

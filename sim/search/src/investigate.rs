@@ -210,15 +210,18 @@ struct Investigation<'a> {
 }
 
 impl Investigation<'_> {
-    /// Returns a question for each finding but the outages that broke nothing, or else for the worst of those.
+    /// Returns a question for each finding but the outages that broke nothing. The worst of those follows if no checker
+    /// has anything graver to say, since the default report then shows it.
     fn shown_questions(&self) -> Vec<Question> {
         let findings = self.original.findings();
         let count = findings.iter().filter(|finding| finding.severity != Severity::Outage).count();
-        findings
-            .iter()
-            .take(count.max(1))
-            .filter_map(|finding| Question::of(finding, self.original))
-            .collect()
+
+        let mut gravest = findings.iter().take_while(|finding| finding.severity == findings[0].severity);
+        let shows_outage = gravest.all(|it| it.violations.is_empty() || it.severity == Severity::Allowed);
+        let wants_outage = shows_outage && self.makes_experiments && !has_chaos(self.original);
+
+        let shown = findings.iter().take(count + usize::from(wants_outage));
+        shown.filter_map(|finding| Question::of(finding, self.original)).collect()
     }
 
     /// Returns a question for each further violation of a finding. They mostly share the reruns of the first one, and a

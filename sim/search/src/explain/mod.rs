@@ -9,7 +9,7 @@
 pub(crate) mod effect;
 pub mod explanation;
 
-use account::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
+use account::{ExplanationReport, OutageKind, OutageReport, RemedyReport, RunReport, ViolationReport};
 use checkers::evidence::settings::Settings;
 use checkers::suite::Finding;
 use checkers::{Detail, ExemptionKind, Subject};
@@ -84,6 +84,15 @@ pub(crate) fn remedy(
     if let Some(invariant) = original.invariant_of(&violations[0]) {
         remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
     }
+
+    // A group that has missed messages has also lost its position, and the chain of that outage names the settings.
+    let is_its_reset = |outage: &&OutageReport| {
+        outage.kind == OutageKind::Reset && account::outage::subject(outage) == violations[0].subject
+    };
+    if let Some(reset) = original.outages.iter().find(is_its_reset) {
+        remedies.extend(crate::remedy::outage::candidates(scenario, reset).into_iter().map(|it| it.remedy));
+    }
+
     // A remedy that was tried for another finding costs nothing. One that fits this finding too comes first.
     let is_tried = |remedy: &Remedy| trials.tried().any(|tried| tried.settings == remedy.settings);
     remedies.sort_by_key(|remedy| !is_tried(remedy));
