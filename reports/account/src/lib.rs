@@ -37,7 +37,7 @@ use std::collections::BTreeMap;
 pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
 pub use cause::{Cause, CauseKind, CausingStep, Setting};
 pub use check::{Check, Remark, UNFINISHED};
-pub use finding::{Finding, Fix, OUTAGE, Severity};
+pub use finding::{Finding, Fix, OUTAGE, Severity, leading_outage};
 pub use invariant::{
     Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
     Side, Watched, invariant_title,

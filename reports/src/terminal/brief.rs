@@ -110,19 +110,10 @@ pub(super) fn render(header: &Page, report: &RunReport, answer: Option<&Answer>)
     page
 }
 
-/// Selects the findings that get a block. The worst outage is among them if no checker has anything graver to say, since
-/// it may then be the reason for an unmet expectation.
+/// Selects the findings that get a block.
 fn explained(findings: &[Finding]) -> Vec<&Finding> {
-    let gravest = findings.first().map(|finding| finding.severity);
-    let is_gravest =
-        |finding: &&Finding| Some(finding.severity) == gravest && finding.severity != Severity::Outage;
-    let mut explained = Vec::from_iter(findings.iter().filter(is_gravest).take(MAX_EXPLAINED));
-
-    if explained.iter().all(|finding| finding.violations.is_empty() || finding.severity == Severity::Allowed)
-    {
-        explained.extend(findings.iter().find(|finding| finding.severity == Severity::Outage));
-    }
-    explained
+    let is_gravest = |it: &&Finding| it.severity == findings[0].severity && it.severity != Severity::Outage;
+    findings.iter().filter(is_gravest).take(MAX_EXPLAINED).chain(account::leading_outage(findings)).collect()
 }
 
 fn chart(page: &mut Page, report: &RunReport) {

@@ -210,17 +210,13 @@ struct Investigation<'a> {
 }
 
 impl Investigation<'_> {
-    /// Returns a question for each finding but the outages that broke nothing. The worst of those follows if no checker
-    /// has anything graver to say, since the default report then shows it.
+    /// Returns a question for each finding but the outages that broke nothing. The worst of those follows if the
+    /// default report shows it.
     fn shown_questions(&self) -> Vec<Question> {
         let findings = self.original.findings();
-        let count = findings.iter().filter(|finding| finding.severity != Severity::Outage).count();
-
-        let mut gravest = findings.iter().take_while(|finding| finding.severity == findings[0].severity);
-        let shows_outage = gravest.all(|it| it.violations.is_empty() || it.severity == Severity::Allowed);
-        let wants_outage = shows_outage && self.makes_experiments && !has_chaos(self.original);
-
-        let shown = findings.iter().take(count + usize::from(wants_outage));
+        let outage = account::leading_outage(&findings)
+            .filter(|_| self.makes_experiments && !has_chaos(self.original));
+        let shown = findings.iter().filter(|finding| finding.severity != Severity::Outage).chain(outage);
         shown.filter_map(|finding| Question::of(finding, self.original)).collect()
     }
 

@@ -16,6 +16,7 @@ mod violations;
 use serde::Serialize;
 
 use crate::{Proof, RunReport};
+pub use outages::leading_outage;
 
 /// The rule of a finding that consists only of outages.
 pub const OUTAGE: &str = "outage";

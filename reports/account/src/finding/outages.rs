@@ -44,6 +44,15 @@ pub(super) fn finding(report: &RunReport, group: &[&OutageReport]) -> Finding {
     finding.blamed(report, first.proof.as_ref())
 }
 
+/// Returns the worst outage among a run's findings, unless a checker has something graver to say. A short report explains
+/// that outage, since it may be the reason for an unmet expectation.
+pub fn leading_outage(findings: &[Finding]) -> Option<&Finding> {
+    let mut gravest = findings.iter().take_while(|finding| finding.severity == findings[0].severity);
+    let is_overshadowed =
+        gravest.any(|finding| !finding.violations.is_empty() && finding.severity != Severity::Allowed);
+    findings.iter().find(|finding| finding.severity == Severity::Outage).filter(|_| !is_overshadowed)
+}
+
 impl RunReport {
     /// Counts the outages that none of these findings has, and names the longest.
     pub fn outages_besides(&self, shown: &[&Finding]) -> Option<String> {
