@@ -1,5 +1,6 @@
 //! An experiment that continues from a checkpoint has the results of one that runs from the start. A film can have a limit.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,11 +25,12 @@ fn document(mut outcome: Outcome) -> serde_json::Value {
 /// Returns what a proof reads of an experiment. One that is resumed does not check the expectations that it passes.
 fn results(outcome: Outcome) -> impl PartialEq + Debug {
     let report = outcome.report;
-    let violations = Vec::from_iter(report.violations.into_iter().map(|it| (it.name, it.subject, it.count)));
-    (report.digest, report.ledger, report.outages, violations, outcome.failure)
+    let violations =
+        Vec::from_iter(report.violations.into_iter().map(|it| (it.name, it.subject, it.reason, it.count)));
+    (report.verdict, report.digest, report.ledger, report.outages, violations, outcome.failure)
 }
 
-/// Leaves out each step in turn, from the checkpoint of the step before it and from the start.
+/// Leaves out each step in turn, from the first checkpoint, from that of the step before it, and from the start.
 fn compare_experiments(name: &str, time_limit: Duration) {
     let scenario = load(name);
     let log = Arc::new(runner::run(&scenario, &RunOptions::of_seed(7)).unwrap().steps);
@@ -42,9 +44,11 @@ fn compare_experiments(name: &str, time_limit: Duration) {
         let experiment = Some(Experiment { original: log.clone(), omitted: vec![step], timing: None });
         let options = RunOptions { experiment, time_limit: Some(time_limit), ..RunOptions::of_seed(7) };
 
-        let resumed = checkpoints[step.saturating_sub(1)].run_experiment(&scenario, &options).unwrap();
-        let from_start = runner::run(&scenario, &options).unwrap();
-        assert_eq!(results(resumed), results(from_start), "{name} without step {step}");
+        let from_start = results(runner::run(&scenario, &options).unwrap());
+        for start in BTreeSet::from([0, step.saturating_sub(1)]) {
+            let resumed = checkpoints[start].run_experiment(&scenario, &options).unwrap();
+            assert_eq!(results(resumed), from_start, "{name} without step {step}, from step {start}");
+        }
     }
 }
 

@@ -69,7 +69,7 @@ fn a_setting_that_does_not_move_the_wait_is_no_longer_blamed() {
     let outage = &reports::json::document(&report)["outages"][0];
     assert_eq!(outage["causes"][0]["setting_refuted"], true);
     assert_eq!(outage["tried"][0]["helps"], false);
-    assert_ne!(outage["remedy"], outage["tried"][0]);
+    assert_eq!(outage["remedy"]["settings"], json!(["step 1: stop instead of kill"]));
 }
 
 #[test]

@@ -210,8 +210,8 @@ struct Investigation<'a> {
 }
 
 impl Investigation<'_> {
-    /// Returns a question for each finding but the outages that broke nothing. The worst of those follows if the
-    /// default report shows it.
+    /// Returns a question for each finding that the default report shows in full. Of the outages that broke nothing,
+    /// it shows at most one, which comes last.
     fn shown_questions(&self) -> Vec<Question> {
         let findings = self.original.findings();
         let outage = account::leading_outage(&findings)
@@ -281,7 +281,8 @@ impl Investigation<'_> {
         }
     }
 
-    /// Gives the outages that have no proof what the experiments so far show about them.
+    /// Proves the outages that still have no proof. With a budget, this only reuses the experiments that have been
+    /// made. Without one, each outage gets a full proof.
     fn prove_remaining_outages(&mut self) {
         self.trials.release(Portion::Nothing);
         for index in 0..self.report.outages.len() {

@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use account::scope::Unapplied;
 use account::{RemedyReport, RunReport, StepReport, Verdict, ViolationReport};
 use checkers::suite::Finding;
 use scenario::{Duration, Scenario, VerbKind};
@@ -72,6 +73,8 @@ pub struct Trials<'a> {
     tried: Vec<TriedRemedy>,
     /// Each experiment, the seconds at which it was cut off, and its result.
     experiments: Vec<(Experiment, f64, Trial)>,
+    /// The experiments that have returned an error, and would return it again.
+    failed_experiments: Vec<Experiment>,
 }
 
 impl<'a> Trials<'a> {
@@ -93,6 +96,7 @@ impl<'a> Trials<'a> {
             checkpoints: Vec::new(),
             tried: Vec::new(),
             experiments: Vec::new(),
+            failed_experiments: Vec::new(),
         }
     }
 
@@ -118,18 +122,22 @@ impl<'a> Trials<'a> {
     /// Returns the result of an experiment. With `until`, nothing is needed after that many seconds.
     pub(crate) fn without(&mut self, experiment: &Experiment, until: Option<f64>) -> Option<&Trial> {
         let is_same = |it: &Experiment| it.omitted == experiment.omitted && it.timing == experiment.timing;
-        // An end that saves nothing would only keep the experiment from serving other questions.
+        // A cut at or after the original's end saves no time. An uncut experiment can be reused for any question.
         let until = until.filter(|until| *until < self.original.virtual_seconds).unwrap_or(f64::INFINITY);
         if let Some(known) =
             self.experiments.iter().position(|(known, end, _)| is_same(known) && *end >= until)
         {
             return Some(&self.experiments[known].2);
         }
+        if self.failed_experiments.iter().any(is_same) {
+            return None;
+        }
 
         let usable = self.checkpoints.iter().filter(|it| Some(it.step) <= experiment.first_change());
         let start = usable.max_by_key(|checkpoint| checkpoint.step).cloned();
         let events_before = start.as_ref().map_or(0, |checkpoint| checkpoint.events);
-        if !self.can_run(events_until(self.original, until).saturating_sub(events_before)) {
+        let expected_events = events_until(self.original, until).saturating_sub(events_before);
+        if !self.can_run(expected_events) {
             return None;
         }
 
@@ -142,7 +150,13 @@ impl<'a> Trials<'a> {
             Some(checkpoint) => checkpoint.run_experiment(self.scenario, &options),
             None => runner::run(self.scenario, &options),
         };
-        let trial = self.finish(outcome.ok()?, events_before);
+        let Ok(outcome) = outcome else {
+            // An error does not tell how far the run got.
+            self.budget.spend(expected_events);
+            self.failed_experiments.push(experiment.clone());
+            return None;
+        };
+        let trial = self.finish(outcome, events_before);
 
         // A run that has ended by itself serves any later question.
         let end = if trial.report.virtual_seconds < until { f64::INFINITY } else { until };
@@ -257,7 +271,15 @@ impl<'a> Trials<'a> {
         has_ended
             && trial.violations.iter().all(is_known)
             && self.original.steps.iter().all(|step| fault_recurred(step, &trial.steps))
+            && impossible_faults(trial) <= impossible_faults(self.original)
     }
+}
+
+/// Counts the faults, also those of `chaos`, that could not be applied or whose process was down already. Those that
+/// hit nothing do not count: any change shifts the timing, and a long run has some of them by chance.
+fn impossible_faults(run: &RunReport) -> usize {
+    let faults = run.scope.unapplied_faults.iter();
+    faults.filter(|fault| matches!(fault.reason, Unapplied::Failed | Unapplied::AlreadyDown)).count()
 }
 
 /// Estimates the events of a run up to a time.

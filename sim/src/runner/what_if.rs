@@ -33,7 +33,7 @@ impl ScenarioRunner {
 
     /// Returns true if a step says that other copies cover its loss of data, and `keep` has not just made sure of that.
     pub(super) fn must_verify_cover(&self, step: &Step) -> bool {
-        step.covered && (!self.in_chaos || self.original_chaos().is_some())
+        step.covered && (!self.in_chaos || self.original_chaos().is_some() || self.replay.has_diverged)
     }
 
     /// Shortens the `within` of an expectation that may never come true, so that later faults keep about their times.

@@ -144,6 +144,13 @@ impl History {
         }
     }
 
+    /// Removes the snapshots from within the last wait.
+    pub fn discard_mid_wait_snapshots(&mut self) {
+        while self.snapshots.last().is_some_and(|snapshot| snapshot.kind == SnapshotKind::MidWait) {
+            self.snapshots.pop();
+        }
+    }
+
     /// Removes the last command and returns the snapshot from before it.
     pub fn undo_last(&mut self) -> Option<Snapshot> {
         while self

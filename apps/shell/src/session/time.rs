@@ -58,6 +58,8 @@ impl Shell {
             self.host.advance(next);
             self.reap_jobs();
             if self.recover_from_crash(&before) {
+                // They belong to the time that has just been undone.
+                self.history.discard_mid_wait_snapshots();
                 return;
             }
             remaining -= next;

@@ -8,8 +8,8 @@ use account::{Finding, RunReport, Verdict, ViolationReport};
 
 use super::extent::Extent;
 use super::{
-    BROKEN, FAULTS, HARM, Total, WORK, distinct_violations, invariant_names, invariant_result, is_same,
-    occurrences,
+    BROKEN, FAULTS, HARM, NEVER_MEASURED, NOT_REACHED, Total, WORK, distinct_violations, invariant_names,
+    invariant_result, is_same, occurrences,
 };
 
 /// The table has the other differences.
@@ -72,13 +72,14 @@ fn new_failure(original: &RunReport, changed: &RunReport) -> Option<Difference> 
     Some(Difference { text: reason.trim_end_matches(['.', ':']).to_owned(), is_worse: true })
 }
 
-/// Returns the invariants whose result differs, those that are broken first.
+/// Returns the invariants whose result differs, those that have got worse first.
 fn invariants(original: &RunReport, changed: &RunReport) -> Vec<Difference> {
     let mut all = Vec::new();
     for name in invariant_names(original, changed) {
         let result = invariant_result(name, changed);
         if result != invariant_result(name, original) {
-            all.push(Difference { text: format!("\"{name}\" is {result}"), is_worse: result == BROKEN });
+            let is_worse = [BROKEN, NOT_REACHED, NEVER_MEASURED].contains(&result);
+            all.push(Difference { text: format!("\"{name}\" is {result}"), is_worse });
         }
     }
     all.sort_by_key(|it| !it.is_worse);
@@ -102,15 +103,14 @@ fn count(
 /// Returns the violations that only the changed run has, and then those that only the original has.
 fn violations(original: &RunReport, changed: &RunReport) -> Vec<Difference> {
     // One event is one clause: the checkers that see a loss or a duplicate add nothing to its count.
-    if HARM[..2].iter().any(|total| (total.of)(original) != (total.of)(changed)) {
-        return Vec::new();
-    }
+    let has_risen = HARM[..2].iter().any(|total| (total.of)(changed) > (total.of)(original));
+    let has_fallen = HARM[..2].iter().any(|total| (total.of)(changed) < (total.of)(original));
 
     let mut all = Vec::new();
     for found in distinct_violations(original, changed) {
         match (occurrences(found, original), occurrences(found, changed)) {
-            (0, _) => all.push(Difference { text: claim(found, changed), is_worse: true }),
-            (_, 0) => {
+            (0, _) if !has_risen => all.push(Difference { text: claim(found, changed), is_worse: true }),
+            (_, 0) if !has_fallen => {
                 let text = format!("only in the original run, {}", claim(found, original));
                 all.push(Difference { text, is_worse: false });
             }

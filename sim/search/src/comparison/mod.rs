@@ -18,6 +18,8 @@ use extent::{Extent, remains};
 const MAX_ROWS: usize = 2 * MAX_SHOWN;
 
 const BROKEN: &str = "broken";
+const NEVER_MEASURED: &str = "never measured";
+const NOT_REACHED: &str = "not reached";
 
 /// A count of both runs, such as that of "messages lost". It has a row unless it is 0 in both.
 struct Total {
@@ -122,10 +124,10 @@ fn invariant_result(name: &str, run: &RunReport) -> &'static str {
     match run.invariants.iter().find(|it| it.name == name).map(InvariantReport::status) {
         Some(InvariantStatus::Held) => "not broken",
         Some(InvariantStatus::Broken) => BROKEN,
-        Some(InvariantStatus::NeverMeasured) => "never measured",
+        Some(InvariantStatus::NeverMeasured) => NEVER_MEASURED,
         Some(InvariantStatus::Undecided) => "undecided",
         Some(InvariantStatus::Reached) => "reached",
-        Some(InvariantStatus::NotReached) => "not reached",
+        Some(InvariantStatus::NotReached) => NOT_REACHED,
         None => "not checked",
     }
 }

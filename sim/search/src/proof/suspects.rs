@@ -139,7 +139,9 @@ pub(super) fn triggers(
             let mut names = executed.targets.iter().flat_map(|(_, names)| names);
             names.all(|name| scenario.cluster_of_node(name).is_some() || is_rival(name))
         }
-        Verb::Command(_) => is_of_producer && is_traffic(executed.requests),
+        Verb::Command(_) => {
+            is_of_producer && is_traffic(executed.requests) && !joins_group(executed.requests)
+        }
         _ => false,
     };
 
@@ -195,7 +197,9 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
         later.iter().take_while(|it| it.place().at_seconds < soon).any(|it| it.step.verb.kind() == repair)
     };
     Some(match &executed.step.verb {
-        Verb::Command(_) if alters_cluster(executed.requests) => Harm::Interrupts,
+        Verb::Command(_) if alters_cluster(executed.requests) || joins_group(executed.requests) => {
+            Harm::Interrupts
+        }
         verb if !verb.injects_fault() && !executed.reconfigures() => return None,
         Verb::Wipe(_) | Verb::Restore(_) | Verb::PowerOff(..) => Harm::DestroysData,
         Verb::Link(_) | Verb::Clock(_) | Verb::Reset(_) => Harm::Delays,
@@ -209,8 +213,12 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
 
 /// Returns true if a command has written or read messages.
 fn is_traffic(requests: SentRequests) -> bool {
-    use ApiKey::{ConsumerGroupHeartbeat, Fetch, JoinGroup, Produce};
-    [Produce, Fetch, JoinGroup, ConsumerGroupHeartbeat].into_iter().any(|api| requests.contains(api))
+    requests.contains(ApiKey::Produce) || requests.contains(ApiKey::Fetch)
+}
+
+/// Returns true if a command has joined a group, and so may have taken partitions from its other members.
+fn joins_group(requests: SentRequests) -> bool {
+    requests.contains(ApiKey::JoinGroup) || requests.contains(ApiKey::ConsumerGroupHeartbeat)
 }
 
 /// Returns true if a command has sent a request that can change something. Traffic and new topics do not count: without

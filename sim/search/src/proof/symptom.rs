@@ -48,8 +48,8 @@ impl<'a> Symptom<'a> {
     /// Returns true if the symptom counts at any time of another run, so that later faults could cause it again.
     pub fn counts_at_any_time(self) -> bool {
         match self {
-            Symptom::Finding(..) => true,
-            Symptom::Outage(outage, _) => is_event(outage),
+            Symptom::Finding(..) | Symptom::Outage(_, [_, ..]) => true,
+            Symptom::Outage(outage, []) => is_event(outage),
             Symptom::Failure(_) => false,
         }
     }
@@ -60,6 +60,8 @@ impl<'a> Symptom<'a> {
             Symptom::Finding(finding, found) => {
                 Some(finding.at_seconds + messages::delay_of_first(found) + LATE_FINDING)
             }
+            // An invariant must hold for the whole run.
+            Symptom::Outage(_, [_, ..]) => None,
             // A message that still waits when a run is cut off may yet fail, and an event may only have been put off.
             Symptom::Outage(outage, _) if outage.kind == OutageKind::Refused || is_event(outage) => None,
             Symptom::Outage(outage, _) => Some(outage.to_seconds + SLACK),
@@ -295,10 +297,8 @@ fn rest_of_breach(
     counterparts: &[&OutageReport],
     trial: &RunReport,
 ) -> Seen {
-    let breaks_again = |found: &ViolationReport| {
-        let is_in_time = is_event(outage) || found.at_seconds <= outage.to_seconds + SLACK;
-        is_in_time && invariants.iter().any(|known| known.invariant() == found.invariant())
-    };
+    let breaks_again =
+        |found: &ViolationReport| invariants.iter().any(|known| known.invariant() == found.invariant());
     match remaining_seconds(outage, counterparts) {
         seconds if trial.violations.iter().any(breaks_again) => Seen::Outage(seconds),
         seconds if seconds < NO_TIME => Seen::Gone,

@@ -69,8 +69,11 @@ fn drawn_chaos(scenario: &Scenario, run: &RunReport) -> Vec<DrawnChaos> {
     let begun =
         planned.filter(|(it, report)| matches!(it.step.verb, Verb::Chaos(_)) && report.held.is_some());
 
+    // The schedule of a step that was cut short never undoes its open faults, so that step draws its faults anew.
+    let completed = begun.take_while(|(_, report)| report.held == Some(true));
+
     let mut all = Vec::new();
-    for (number, (planned, _)) in (0..).zip(begun) {
+    for (number, (planned, _)) in (0..).zip(completed) {
         let schedule = run.schedule.iter().filter(|it| it.chaos_number == number).cloned().collect();
         all.push(DrawnChaos { step: planned.step, schedule });
     }

@@ -130,7 +130,7 @@ pub async fn play(
     let only = step.placement.as_ref().map(|placement| placement.cluster);
     let clusters: Vec<ClusterId> =
         runner.cluster_ids().filter(|id| only.is_none_or(|only| only == *id)).collect();
-    // Repeated faults were chosen for other settings, so they promise nothing.
+    // A what-if repeats faults that `keep` allowed under the original's settings. It may not hold under the new ones.
     let original = runner.original_chaos().cloned();
     let keep = if original.is_some() { Keep::default() } else { chaos.keep };
     let monitor = |id: &ClusterId| {
