@@ -51,12 +51,28 @@ impl Failure {
             return Some(failure);
         }
 
+        if run.findings.is_empty() {
+            return Failure::without_findings(run, fallback);
+        }
+
         // A run that has passed opens on the first invariant that it requires to break.
         let finding = match run.failure {
             Some(_) => run.findings.first().filter(|it| it.is_error || it.is_problem()).map(|_| 0),
             None => focused_finding(run).filter(|index| !run.findings[*index].is_problem()),
         };
         Failure::of_finding(run, finding?, fallback)
+    }
+
+    /// Opens a stored film that has no findings at its focus, or else at its first broken guarantee.
+    fn without_findings(run: &Run, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
+        // A session goes on after an unmet expectation, and a scenario may require a violation.
+        run.failure.as_ref()?;
+
+        let focused = run.focus.as_ref().and_then(|focus| Failure::of_focus(run, focus, fallback));
+        focused.or_else(|| {
+            let index = run.violations.iter().position(|violation| violation.guaranteed)?;
+            Failure::of_violation(run, index, fallback)
+        })
     }
 
     fn of_finding(run: &Run, index: usize, fallback: &dyn Fn() -> Option<Subject>) -> Option<Failure> {
@@ -70,7 +86,7 @@ impl Failure {
 
         if let Some(index) = main_violation(run, finding) {
             let violation = &run.violations[index];
-            // Of the pictures of a violation's own partition, the fallback tells the best.
+            // If the violation names a partition, `fallback` only chooses among the pictures of that partition.
             return match run.partition_named(&violation.subject).filter(|_| !violation.is_invariant()) {
                 Some(_) => Failure::of_violation(run, index, fallback),
                 None => Failure::of_violation(run, index, &|| subject(violation.at)),
@@ -207,7 +223,11 @@ impl Failure {
             process == focus.name || run.client(process).is_some_and(|it| it.name == focus.name)
         };
         let worst_first = run.findings.iter().flat_map(|finding| &finding.outages);
-        let outage = worst_first.map(|index| &run.outages[*index]).find(|outage| is_own(&outage.client))?;
+        // A stored film may have outages and no findings.
+        let outage = worst_first
+            .map(|index| &run.outages[*index])
+            .chain(&run.outages)
+            .find(|outage| is_own(&outage.client))?;
         let [from, to] = [outage.from, outage.to].map(|at| at.clamp(0, run.end));
         // Halfway through, the cluster has noticed the fault, and the consequences show.
         let at = outage.explained_at.filter(|at| (from..=to).contains(at)).unwrap_or(from.midpoint(to));
