@@ -54,7 +54,7 @@ impl Project {
 
     pub fn command<'a>(&self, words: impl IntoIterator<Item = &'a str>) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-        command.args(words).current_dir(self.0.path()).env("NO_COLOR", "1");
+        command.args(words).current_dir(self.0.path()).env("NO_COLOR", "1").env_remove("GITHUB_STEP_SUMMARY");
         command
     }
 

@@ -81,6 +81,21 @@ fn each_variant_has_a_case_for_each_invariant_with_any_seeds() {
 }
 
 #[test]
+fn a_broken_invariant_does_not_hide_a_forbidden_loss() {
+    let mut scenario = loses_ten_messages();
+    scenario["invariants"] =
+        json!([{ "name": "two", "always": { "topic": "orders", "isr_size": { "at_least": 2 } } }]);
+    let project = Project::with(&[("a.json", scenario)]);
+
+    project.highwater("sweep a.json --seeds 1..2 --fail-on-loss -q --junit j.xml").assert(3, &[]);
+    assert_cases(
+        &project,
+        &[("checkers and expectations", "failure"), ("invariant two", "failure"), ("all runs were made", "")],
+    );
+    assert!(project.read("j.xml").contains("lost-write"));
+}
+
+#[test]
 fn a_summary_that_cannot_be_written_does_not_change_the_verdict() {
     let project = Project::with(&[("a.json", expects_leader(1))]);
     let mut command = project.command("sweep a.json --seeds 1..1 --github".split(' '));

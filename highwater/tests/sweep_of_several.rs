@@ -64,7 +64,9 @@ fn there_is_one_verdict_and_each_report_names_the_failed_files() {
     );
     let sarif = project.read_json("s");
     for file in ["all/a.json", "all/deep/a.json"] {
-        assert!(junit.contains(&format!("highwater run {file} --seed 1")), "{junit}");
+        let command = format!("highwater run {file} --seed 1");
+        let mut rests = junit.split(command.as_str()).skip(1);
+        assert!(rests.any(|rest| !rest.starts_with(|next: char| next.is_ascii_digit())), "{junit}");
         let results = sarif["runs"][0]["results"].as_array().unwrap().iter();
         let of_file =
             results.filter(|it| it["locations"][0]["physicalLocation"]["artifactLocation"]["uri"] == file);

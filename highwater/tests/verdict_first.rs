@@ -46,6 +46,7 @@ fn a_report_is_the_same_when_all_remedies_are_tried() {
     for name in ["kill-broker-1", "consumer-group", "idle-connection"] {
         let line = format!("run {name} --seed 7");
         let plain = project.highwater(&line).stdout;
+        assert!(plain.contains("\n  fix: "), "{plain}");
         assert_eq!(plain, project.highwater(&format!("{line} --film film.json")).stdout);
     }
 }

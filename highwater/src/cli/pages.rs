@@ -8,7 +8,6 @@ use scenario::Scenario;
 use search::sweep::explanation::Reruns;
 use search::sweep::plan::Plan;
 use search::sweep::pool;
-use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
 use sim::runner::{self, Outcome, RunError, RunOptions};
@@ -18,6 +17,9 @@ use super::groups::changes::Changes;
 use super::input::Input;
 pub use crate::film::render_page;
 use crate::write::{Kind, Output};
+
+/// The most kinds of failure of one scenario that are repeated only to explain them.
+const MAX_KINDS_EXPLAINED: usize = 10;
 
 /// A failed run and its page.
 pub struct Page {
@@ -99,10 +101,12 @@ fn investigated(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, Ru
     Ok(outcome)
 }
 
-/// Repeats a run that gets no page, only to explain it. Returns `None` if that takes too long, as with programs or on
-/// Apache Kafka, and after ^C. An error is no news either: the sweep has already made this run.
+/// Repeats a run that gets no page, only to explain it. Skips scenarios with programs or on Apache Kafka, which are slow,
+/// and all runs after ^C. Errors are ignored: the sweep already has this run's verdict, and only the explanation is lost.
 pub fn explain(scenario: &Scenario, seed: u64, reproduce: String) -> Option<RunReport> {
-    let is_expensive = scenario.programs().next().is_some() || scenario.distribution().is_some();
+    // Only the flag tells of a program that a swarm draws.
+    let has_programs = scenario.programs().next().is_some() || !scenario.allow_flag().is_empty();
+    let is_expensive = has_programs || scenario.distribution().is_some();
     if is_expensive || pool::interrupted() {
         return None;
     }
@@ -111,15 +115,26 @@ pub fn explain(scenario: &Scenario, seed: u64, reproduce: String) -> Option<RunR
     Some(investigated(scenario, &options).ok()?.report)
 }
 
-/// Returns the reports of the pages, and of the first run of each of the first `limit` kinds of failure.
+/// Returns the reports of the pages, and of the first run of each of the first `limit` kinds of failure, of which
+/// each scenario has at most [`MAX_KINDS_EXPLAINED`].
 pub fn reruns(plan: &Plan, totals: &SweepTotals, pages: &[Page], limit: usize) -> Reruns {
     let mut reruns: Reruns =
         pages.iter().filter_map(|page| Some(((page.seed, page.case), page.report.clone()?))).collect();
 
-    for group in totals.failure_groups(plan).into_iter().take(limit) {
-        let RunSummary { seed, case, verdict, .. } = group.first;
-        if verdict.is_failure()
-            && !reruns.contains_key(&(seed, case))
+    let mut of_groups = Vec::new();
+    let mut behind_invariants = Vec::new();
+    for (_, own) in totals.by_scenario(plan) {
+        let groups = own.failures.groups();
+        let room = MAX_KINDS_EXPLAINED.saturating_sub(groups.len());
+        let failed =
+            groups.into_iter().take(MAX_KINDS_EXPLAINED).filter(|group| group.first.verdict.is_failure());
+        of_groups.extend(failed.map(|group| (group.first.seed, group.first.case)));
+        behind_invariants.extend(own.first_runs_behind_invariants().into_iter().take(room));
+    }
+
+    // The groups come first, since the terminal shows only those.
+    for (seed, case) in of_groups.into_iter().chain(behind_invariants).take(limit) {
+        if !reruns.contains_key(&(seed, case))
             && let Some(report) = explain(&plan.cases[case].scenario, seed, plan.reproduce(seed, case))
         {
             reruns.insert((seed, case), report);

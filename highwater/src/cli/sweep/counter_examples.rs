@@ -24,7 +24,7 @@ pub fn prepare(args: &SweepArgs) -> Result<(), String> {
     })
 }
 
-/// Returns false for a shard that leaves the files to the merge. Hundreds of shards would each write their own.
+/// Returns false for a shard that leaves files and explanations to the merge. Hundreds of shards would each make their own.
 pub fn are_wanted(args: &SweepArgs, sweep: &Plan) -> bool {
     let will_be_merged = sweep.shard.1 > 1 && args.jsonl.is_some();
     !will_be_merged || args.html.is_some() || args.plans.plans_dir.is_some()

@@ -187,12 +187,19 @@ fn run(args: &SweepArgs, files: &[Input], plan: &Arc<Plan>) -> Result<u8, String
         SweepInfo { planned: plan.len(), ended, search: args.until_violation, wall_seconds: elapsed() };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     failed = failed.or(page_error).or(lines.finish().err());
-    let reruns = pages::reruns(plan, &totals, &pages, args.failures_explained());
+    let limit = if counter_examples::are_wanted(args, plan) { args.failures_explained() } else { 0 };
+    let reruns = pages::reruns(plan, &totals, &pages, limit);
+    let info = SweepInfo { ended: unless_interrupted(info.ended), ..info };
     let mut suites = checks::suites(plan, &totals, &info, &reruns, &first_path(files));
     suites.extend(unmade);
     lines.end(tail(args, plan, &totals, &info, &pages, &suites));
     let code = report(args, plan, &totals, &info, &pages, &reruns, suites)?;
     failed.map_or(Ok(code), Err)
+}
+
+/// Returns why a sweep has ended. ^C also counts after the last run, while failures are explained.
+fn unless_interrupted(ended: StopReason) -> StopReason {
+    if pool::interrupted() { StopReason::Interrupted } else { ended }
 }
 
 fn input_of<'a>(files: &'a [Input], case: &Case) -> &'a Input {
@@ -213,6 +220,7 @@ fn merge(args: &SweepArgs, files: &[Input], plan: &Plan) -> Result<u8, String> {
     };
     let (pages, page_error) = write_pages(args, files, plan, &totals, &info);
     let reruns = pages::reruns(plan, &totals, &pages, args.failures_explained());
+    let info = SweepInfo { ended: unless_interrupted(info.ended), ..info };
     let suites = checks::suites(plan, &totals, &info, &reruns, &first_path(files));
     if args.reports.json {
         let mut document = head(plan, &info);

@@ -154,6 +154,8 @@ fn write_outputs(
         }
     }
 
+    report.ended = super::unless_interrupted(report.ended);
+
     let file = super::first_path(files);
     let mut suites = checks::suites(report, &file);
     suites.extend(unmade);

@@ -112,7 +112,7 @@ impl CounterExample {
             ..Finding::default()
         });
 
-        // The report has the lines of the plan's file, and the summary those of the user's.
+        // The report has the lines of the plan's file, and the summary those of the user's file.
         let broken = |name: &str| match report {
             Some(report) => {
                 finding.violations.iter().any(|it| report.violations[*it].invariant() == Some(name))
@@ -122,7 +122,7 @@ impl CounterExample {
         let invariant = run.invariants.iter().find(|it| broken(&it.name));
         finding.line = Some(invariant.map_or(run.source_line, |it| it.line).max(1));
 
-        // The plan's file forbids even the harm that the user's allows.
+        // The plan's file forbids even the harm that the user's file allows.
         if !self.tried.fails(question) {
             finding.severity = Severity::Allowed;
             finding.help = None;

@@ -108,7 +108,7 @@ impl CaseRuns<'_> {
         self.totals.failures.groups().into_iter().filter(|group| group.seeds.contains_key(&self.case))
     }
 
-    /// Returns the check of the runs that no invariant has failed, with a remark on each kind of failure.
+    /// Returns the check of all failures but those of invariants, with a remark on each kind of failure.
     fn other_checks(&self) -> Check {
         let name = self.plan.cases[self.case].check_name(OTHER_CHECKS);
         if self.totals.of_case(self.case).next().is_none() {
@@ -122,23 +122,43 @@ impl CaseRuns<'_> {
         };
         let (of_invariants, others): (Vec<_>, Vec<_>) = self.groups().partition(has_own_check);
 
-        // Not every run is in a group, so the verdict comes from the counts.
+        // Beyond `failures::MAX_GROUPS` kinds of failure, a run is in no group. So the verdict comes from the counts.
         let has_other_runs = |(verdict, runs): &(Verdict, u64)| {
             let groups = of_invariants.iter().filter(|group| group.first.verdict == *verdict);
             *runs > groups.map(|group| group.seeds[&self.case].count()).sum()
         };
         let verdicts = self.totals.of_case(self.case).filter(has_other_runs).map(|(verdict, _)| verdict);
-        let verdict = Verdict::of(verdicts.chain([Verdict::Pass]));
+        let of_checkers = self.remarks_behind_invariants();
+        let least = if of_checkers.is_empty() { Verdict::Pass } else { Verdict::Violation };
+        let verdict = Verdict::of(verdicts.chain([least]));
         if verdict == Verdict::Pass && !of_invariants.is_empty() {
             return Check::excused(name, "a run that an invariant has failed counts only for that invariant");
         }
 
-        let mut remarks =
-            Vec::from_iter(others.iter().map(|it| self.remark_on_group(it, &it.seeds[&self.case])));
+        let mut remarks = Vec::from_iter(others.iter().map(|group| self.remark_on_group(group)));
+        remarks.extend(of_checkers);
         if remarks.is_empty() && verdict != Verdict::Pass {
             remarks.push(Remark::new("sweep", "some runs did not pass"));
         }
         Check::new(name, verdict, remarks)
+    }
+
+    /// Returns a remark on each checker with a forbidden violation in runs that an invariant has decided.
+    fn remarks_behind_invariants(&self) -> Vec<Remark> {
+        let mut remarks = Vec::new();
+        for ((case, checker), seeds) in &self.totals.behind_invariants {
+            if *case != self.case {
+                continue;
+            }
+
+            let example = (seeds.first().expect("a failure has a seed"), self.case);
+            let finding =
+                self.reruns.get(&example).and_then(|report| explanation::of_checker_alone(report, checker));
+            let remark =
+                Remark::new(checker.as_str(), format!("{checker}, in a run that also breaks an invariant"));
+            remarks.push(self.with_seeds(remark, finding.as_ref(), example, seeds));
+        }
+        remarks
     }
 
     fn invariant_check(&self, tally: &InvariantTally) -> Check {
@@ -146,23 +166,27 @@ impl CaseRuns<'_> {
         let name = self.plan.cases[self.case].check_name(&title);
         let own = &tally.cases[&self.case];
 
-        if let Some(seed) = own.failed.first() {
-            let remark = match self.groups().find(|group| is_about(group, tally)) {
-                Some(group) => self.remark_on_group(group, &own.failed),
-                // Another failure has decided each of these runs.
-                None => {
-                    let report = self.reruns.get(&(seed, self.case));
-                    let finding = report.and_then(|report| explanation::of_invariant(report, &tally.name));
-                    let remark =
-                        Remark { line: tally.line.max(1), ..Remark::new(INVARIANT, title + " is broken") };
-                    self.with_seeds(remark, finding.as_ref(), (seed, self.case), &own.failed)
-                }
-            };
-            return Check::new(name, Verdict::of(own.verdicts.iter().copied()), vec![remark]);
+        if own.failed.count() > 0 {
+            let mut remarks = Vec::new();
+            let mut remaining = own.failed.clone();
+            for group in self.groups().filter(|group| is_about(group, tally)) {
+                remarks.push(self.remark_on_group(group));
+                remaining.remove_all(&group.seeds[&self.case]);
+            }
+
+            // Another failure has decided each of the remaining runs.
+            if let Some(seed) = remaining.first() {
+                let report = self.reruns.get(&(seed, self.case));
+                let finding = report.and_then(|report| explanation::of_invariant(report, &tally.name));
+                let remark =
+                    Remark { line: tally.line.max(1), ..Remark::new(INVARIANT, title + " is broken") };
+                remarks.push(self.with_seeds(remark, finding.as_ref(), (seed, self.case), &remaining));
+            }
+            return Check::new(name, Verdict::of(own.verdicts.iter().copied()), remarks);
         }
 
         if own.outcomes.contains(&InvariantStatus::Broken) {
-            Check::excused(name, "the scenario lets it break")
+            Check::excused(name, "it broke, but no run is recorded as failing for it")
         } else if own.outcomes.contains(&InvariantStatus::Held) {
             Check::held(name)
         } else if tally.count(InvariantStatus::Held) + tally.count(InvariantStatus::Broken) > 0 {
@@ -174,10 +198,10 @@ impl CaseRuns<'_> {
         }
     }
 
-    fn remark_on_group(&self, group: &FailureGroup, seeds: &SeedList) -> Remark {
+    fn remark_on_group(&self, group: &FailureGroup) -> Remark {
         let example = (group.first.seed, group.first.case);
         let finding = explanation::of_failure(&group.first, self.reruns.get(&example));
-        self.with_seeds(remark(&group.first), Some(&finding), example, seeds)
+        self.with_seeds(remark(&group.first), Some(&finding), example, &group.seeds[&self.case])
     }
 
     /// Adds the finding of the run `example` to a remark, and the seeds with which this case fails in that way.

@@ -47,6 +47,14 @@ pub fn of_invariant(report: &RunReport, name: &str) -> Option<Finding> {
     of_violation(report, |violation| violation.invariant() == Some(name))
 }
 
+/// Returns the finding of a checker, unless it is also that of an invariant, whose own check explains it.
+pub(super) fn of_checker_alone(report: &RunReport, checker: &str) -> Option<Finding> {
+    let finding = of_violation(report, |violation| violation.name == checker)?;
+    let has_invariant =
+        finding.violations.iter().any(|index| report.violations[*index].invariant().is_some());
+    (!has_invariant).then_some(finding)
+}
+
 /// Returns the most serious finding that has such a violation.
 pub fn of_violation(report: &RunReport, is_sought: impl Fn(&ViolationReport) -> bool) -> Option<Finding> {
     let has_it =

@@ -208,6 +208,12 @@ impl SeedList {
         }
     }
 
+    /// Removes the seeds of a list that is a part of this one.
+    pub(super) fn remove_all(&mut self, part: &SeedList) {
+        self.count = self.count.saturating_sub(part.count);
+        self.lowest.retain(|seed| !part.lowest.contains(seed));
+    }
+
     /// Returns `seeds 1..4, 7 and 20 more`, with at most `max_ranges` ranges.
     pub fn describe(&self, max_ranges: usize) -> String {
         let seeds = Vec::from_iter(self.lowest.iter().copied());
@@ -250,6 +256,13 @@ mod tests {
         assert_eq!(failures.examples(3), [(1, 0), (9_000, 0), (2, 0)]);
         let seeds: Vec<String> = failures.groups().iter().map(|group| group.seeds[&0].describe(5)).collect();
         assert_eq!(seeds, ["seeds 1..1000 and 8,999 more", "seed 9000"]);
+    }
+
+    #[test]
+    fn a_part_of_the_seeds_can_be_removed() {
+        let mut seeds = SeedList::from_iter(1..=4);
+        seeds.remove_all(&SeedList::from_iter([1, 3]));
+        assert_eq!(seeds, SeedList::from_iter([2, 4]));
     }
 
     #[test]

@@ -10,8 +10,8 @@ use account::withheld::WithheldFaults;
 use account::{INVARIANT, InvariantCounts, InvariantKind, InvariantStatus, Verdict};
 use checkers::Checker;
 
-use super::failures::{FailureGroup, Failures};
-use super::invariants::InvariantTotals;
+use super::failures::{FailureGroup, FailureKind, Failures, SeedList};
+use super::invariants::{InvariantTotals, RunKey};
 use super::outages::OutageDistribution;
 use super::plan::{Case, Plan};
 use super::summary::RunSummary;
@@ -49,6 +49,8 @@ pub struct SweepTotals {
     pub outages: BTreeMap<usize, OutageDistribution>,
     /// All runs that did not pass, in groups.
     pub failures: Failures,
+    /// For each case and checker, the runs with a forbidden violation of it that are in the group of an invariant.
+    pub(super) behind_invariants: BTreeMap<(usize, String), SeedList>,
     /// The number of runs with the failure of a record, and the seed and case of the first.
     pub same_failure: Option<(u64, (u64, usize))>,
     /// The number of runs for each kind of fault and verdict.
@@ -142,6 +144,11 @@ impl SweepTotals {
         self.by_scenario(plan).into_iter().flat_map(|(_, totals)| totals.failures.groups()).collect()
     }
 
+    /// Returns the first run for each case and checker whose forbidden violation is in the group of an invariant.
+    pub fn first_runs_behind_invariants(&self) -> Vec<RunKey> {
+        self.behind_invariants.iter().filter_map(|((case, _), seeds)| Some((seeds.first()?, *case))).collect()
+    }
+
     fn add_run(&mut self, plan: &Plan, summary: &RunSummary) {
         let at = (summary.seed, summary.case);
         self.runs += 1;
@@ -197,6 +204,20 @@ impl SweepTotals {
         }
         if summary.verdict != Verdict::Pass {
             self.failures.add(summary);
+            self.add_behind_invariants(summary);
+        }
+    }
+
+    fn add_behind_invariants(&mut self, summary: &RunSummary) {
+        if summary.verdict != Verdict::Violation
+            || !matches!(summary.failure, Some(FailureKind::Invariant { .. }))
+        {
+            return;
+        }
+
+        let forbidden = summary.violations.iter().filter(|found| found.forbidden && found.name != INVARIANT);
+        for checker in BTreeSet::from_iter(forbidden.map(|found| found.name.clone())) {
+            self.behind_invariants.entry((summary.case, checker)).or_default().add(summary.seed);
         }
     }
 
