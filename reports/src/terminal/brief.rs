@@ -25,6 +25,23 @@ const MIN_TIMELINE_LINES: usize = 4;
 const MAX_EXPLAINED: usize = 3;
 const MAX_NAMED: usize = 8;
 
+/// What a report gives up, in this order, while it does not fit. A fix matters more than how to accept a violation. An
+/// outage that broke no check keeps its cause longest, and in a run that has passed is at last only counted.
+const TRIMS: [fn(&mut Vec<Finding>, Verdict); 4] = [
+    |all, _| all.iter_mut().filter(|it| it.fix.is_some()).for_each(|it| it.help = None),
+    |all, _| mere_outages(all).for_each(|it| it.fix = None),
+    |all, _| mere_outages(all).filter(|it| it.cause.is_some()).for_each(|it| it.what.clear()),
+    |all, verdict| all.retain(|it| it.severity != Severity::Outage || verdict != Verdict::Pass),
+];
+
+fn mere_outages(findings: &mut [Finding]) -> impl Iterator<Item = &mut Finding> {
+    findings.iter_mut().filter(|finding| finding.severity == Severity::Outage)
+}
+
+fn screen_lines(explained: &[&Finding]) -> usize {
+    SCREEN_LINES + LINES_PER_FINDING * explained.len().saturating_sub(1)
+}
+
 /// Writes the title, the seed and the size of the cluster.
 pub(super) fn header(page: &mut Page, report: &RunReport) {
     let mut title = report.title.clone();
@@ -58,29 +75,19 @@ fn layout(report: &RunReport) -> Option<String> {
 
 /// Adds everything after the header.
 pub(super) fn render(header: &Page, report: &RunReport, answer: Option<&Answer>) -> Page {
-    let mut findings = report.findings();
     let is_story = changes::has_notes(report);
-    let screen =
-        |explained: &[&Finding]| SCREEN_LINES + LINES_PER_FINDING * explained.len().saturating_sub(1);
-
-    let first_choice = explained(&findings);
-    let height = ending(header.width, report, &findings, &first_choice).height();
-    let is_crowded = !is_story && header.height() + MIN_TIMELINE_LINES + 1 + height > screen(&first_choice);
-
-    // Where lines are scarce, a fix matters more than how to accept the finding, and a mere outage is only counted.
-    if is_crowded {
-        findings
-            .iter_mut()
-            .filter(|it| it.fix.is_some() && it.problem.is_none())
-            .for_each(|it| it.help = None);
-    }
-    let mut explained = explained(&findings);
-    if is_crowded && report.verdict == Verdict::Pass {
-        explained.retain(|finding| finding.severity != Severity::Outage);
+    let mut findings = report.findings();
+    for trim in TRIMS.iter().filter(|_| !is_story) {
+        let explained = explained(&findings);
+        let height = ending(header.width, report, &findings, &explained).height();
+        if header.height() + MIN_TIMELINE_LINES + 1 + height > screen_lines(&explained) {
+            trim(&mut findings, report.verdict);
+        }
     }
 
+    let explained = explained(&findings);
     let end = ending(header.width, report, &findings, &explained);
-    let screen = screen(&explained);
+    let screen = screen_lines(&explained);
     let room = screen.saturating_sub(header.height() + 1 + end.height()).max(MIN_TIMELINE_LINES);
     let timeline = Timeline::new(report, &explained, header.width);
 

@@ -6,6 +6,8 @@ use crate::{Cause, Proof, RemedyReport, RunReport, plain};
 
 /// The most steps that a cause names. It counts the others.
 const MAX_NAMED_STEPS: usize = 4;
+/// The longest text of a step that a cause quotes in full.
+const MAX_STEP_CHARS: usize = 60;
 
 impl Finding {
     /// Takes the cause from a proof. A finding without a line gets that of its last necessary step.
@@ -78,8 +80,23 @@ fn describe(step: &ProofStep) -> String {
     let when = format!("{} at {:.1} s", place.label, place.at_seconds);
     match &step.kind {
         ProofStepKind::Changes(changes) => format!("the changes of {when} ({changes})"),
-        _ => format!("{when} ({})", step.cause.text),
+        _ => format!("{when} ({})", shortened_step(&step.cause.text)),
     }
+}
+
+/// Keeps the first words of a long step, without the address that every command has.
+fn shortened_step(text: &str) -> String {
+    if text.chars().count() <= MAX_STEP_CHARS {
+        return text.to_owned();
+    }
+
+    let mut words = Vec::from_iter(text.split(' '));
+    if let Some(option) = words.iter().position(|word| *word == "--bootstrap-server") {
+        words.drain(option..words.len().min(option + 2));
+    }
+    let fits = |count: &usize| words[..*count].join(" ").chars().count() <= MAX_STEP_CHARS;
+    let count = (1..=words.len()).take_while(fits).last().unwrap_or(1);
+    words[..count].join(" ") + if count < words.len() { " …" } else { "" }
 }
 
 /// Returns the fix of a violation, which is simply gone with it.

@@ -25,7 +25,7 @@ pub struct SetAside {
     pub required_violations: bool,
     /// Whether a list in `finally.violations` tolerates other violations that Kafka allows.
     pub exact_violations: bool,
-    /// One for each `chaos` step that the original run has begun, in order. `None` if no original run is known.
+    /// One for each `chaos` step that the original run has completed, in order. `None` if no original run is known.
     pub chaos: Option<Vec<DrawnChaos>>,
 }
 
