@@ -405,7 +405,8 @@ fn a_run_writes_ci_reports() {
     assert!(annotations.starts_with("::error file=scenarios/labs/stop-broker-1.json,line="), "{annotations}");
     let junit = std::fs::read_to_string(junit).unwrap();
     assert!(
-        junit.contains("failures=\"1\"") && junit.contains("<failure message=\"step 1 does not hold"),
+        junit.contains("failures=\"1\"")
+            && junit.contains("<failure message=\"expected purchases: ISR size 2"),
         "{junit}"
     );
     let sarif: serde_json::Value = serde_json::from_str(&std::fs::read_to_string(sarif).unwrap()).unwrap();

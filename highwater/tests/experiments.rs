@@ -48,7 +48,7 @@ fn each_printed_command_repeats_its_experiment() {
     }
 
     let (_, brief) = shell(dir.path(), RUN);
-    assert!(brief.contains("--without '2.0#2'\n") && brief.matches("--without").count() == 1, "{brief}");
+    assert!(brief.contains("cause: step 2.0 #1 at 1.0 s") && brief.contains("it needs both"), "{brief}");
 }
 
 #[test]

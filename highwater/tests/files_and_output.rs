@@ -53,7 +53,7 @@ fn files_are_read_in_any_common_encoding() {
     }
     for (name, _) in &files[..3] {
         let (code, text) = code_and_output(&highwater(&folder, &["run", name, "--seed", "1"]));
-        assert!(code == Some(0) && text.contains("Æ, ø og å\n"), "{name}: {text}");
+        assert!(code == Some(0) && text.contains("Æ, ø og å, seed 1"), "{name}: {text}");
     }
     refused(&folder, &["run", "latin.json"], "latin.json:1:13: found bytes that are not UTF-8 text");
     // A record copied with PowerShell's `>`.
@@ -231,7 +231,7 @@ fn an_incident_is_listed_and_its_question_is_answered() {
     assert!(code_and_output(&highwater(&folder, &["list"])).1.contains("  hasty-roll  "));
     let (code, text) = code_and_output(&highwater(&folder, &["run", "hasty-roll", "--seed", "1", "-v"]));
     assert_eq!(code, Some(0), "{text}");
-    for part in ["\norders-0 at ", "\n  broker-1  ━", "\n  seconds   0.0 ", "the clients are stopped"] {
+    for part in ["\norders-0 at ", "\n  broker-1  ━", "\n  orders-0  0.0 ", "the clients are stopped"] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
     assert!(text.lines().filter(|line| line.starts_with("  broker-")).all(|line| line.chars().count() <= 80));

@@ -28,7 +28,7 @@ type Claim = (&'static str, i32, &'static str, &'static [&'static str]);
 #[rustfmt::skip]
 const QUICK: &[Claim] = &[
     ("Show the common options of a command; --help shows all", 0, "Usage: highwater run .* --seed ", &[]),
-    ("Run a lab; the same seed gives the same run", 0, "^seed 7 .* PASS", &[]),
+    ("Run a lab; the same seed gives the same run", 0, ", seed 7 .* PASS", &[]),
     ("Compare the outcome with that of a safer setting", 0, "messages lost 500 0 .* all present", &[]),
     ("Change a setting, and keep the expectations", 0, "PASS .*linger.ms=20", &[]),
     ("List the labs, exercises and incidents", 0, "kill-broker-1", &[]),

@@ -61,7 +61,7 @@ fn a_broken_invariant_is_proved_and_reported_at_its_line() {
         &[
             "error: \"copies-2\" was broken at",
             &format!("--> a.json:{line}"),
-            "cause: step 3",
+            "and step 3 at 5.0 s (kill broker-2); it needs both",
             "4 replicas for topic orders",
             &format!("::error file=a.json,line={line},title=\"copies-2\" was broken at"),
         ],
@@ -137,7 +137,7 @@ fn a_password_in_an_invariant_is_in_no_output() {
 
     let project = Project::with(&[("a.json", document)]);
     let printed = project.highwater("run a.json --seed 1 -v --junit a.xml --film a.film");
-    printed.assert(3, &["invariant \"not [hidden]\"", "Proved"]);
+    printed.assert(3, &["invariant \"not [hidden]\"", "cause: step 1"]);
     for text in [printed.text(), project.read("a.xml"), project.read("a.film")] {
         assert!(!text.contains(password), "{text}");
     }

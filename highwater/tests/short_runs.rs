@@ -29,7 +29,7 @@ fn killing_broker_1_shrinks_the_isr_and_loses_nothing() {
             "ISR 2,3 -> 1,2,3",
             "Brokers 2 and 3 are in sync. Broker 1 is out.",
             "PASS 2,839 acknowledged, all present",
-            "after step 3 at 10.0 s: kill broker-1",
+            "cause: step 3 at 10.0 s (kill broker-1)",
         ],
     );
 }

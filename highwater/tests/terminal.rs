@@ -101,7 +101,7 @@ fn a_failure_has_its_finding_its_cause_and_its_command() {
     for part in [
         "\nerror: 500 acknowledged messages are lost\n",
         "lost-write on purchases-0",
-        "step 5 at 10.0 s (kill broker-1)",
+        "cause: step 2 at 5.0 s (cut broker-1 | broker-2, broker-3) and step 5",
         "\nVIOLATION",
         "\nhighwater run acks-1-loses --seed 1 --set",
     ] {

@@ -38,17 +38,17 @@ type Ending = (Way, &'static str, i32, &'static str);
 const COMMANDS: &[(&str, &[Ending])] = &[
     ("run", &[
         (Budget, "limited.json REPORTS", 4, "limit"),
-        (ClosedPipe, "unmeasured.json REPORTS", 1, "never measured"),
+        (ClosedPipe, "unmeasured.json REPORTS", 1, "had nothing to measure"),
         (Interrupt, "endless.json REPORTS", 130, "INTERRUPTED"),
         (UnreadableInput, "broken.json REPORTS", 2, "broken.json"),
-        (NothingToMeasure, "unmeasured.json REPORTS", 1, "never measured"),
+        (NothingToMeasure, "unmeasured.json REPORTS", 1, "had nothing to measure"),
     ]),
     ("replay", &[
         (Budget, "limited.rec REPORTS", 4, "limit"),
-        (ClosedPipe, "unmeasured.rec REPORTS", 1, "never measured"),
+        (ClosedPipe, "unmeasured.rec REPORTS", 1, "had nothing to measure"),
         (Interrupt, "endless.json REPORTS", 130, "INTERRUPTED"),
         (UnreadableInput, "broken.json REPORTS", 2, "broken.json"),
-        (NothingToMeasure, "unmeasured.rec REPORTS", 1, "never measured"),
+        (NothingToMeasure, "unmeasured.rec REPORTS", 1, "had nothing to measure"),
     ]),
     ("sweep", &[
         (Budget, "sound.json --seeds 1..1000000 --budget 1ms REPORTS", 7, "budget"),

@@ -147,11 +147,9 @@ fn a_broker_with_more_logs_than_one_step_opens_restarts_without_a_finding() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
     let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
-    for part in [
-        "\nexpected: 500 acknowledged messages are lost\n",
-        "not guaranteed: acks=1\n",
-        "\nPASS, with the loss",
-    ] {
+    for part in
+        ["expected: 500 acknowledged messages are lost", "not guaranteed: acks=1", "PASS, with the loss"]
+    {
         assert!(page.contains(part), "{part} is not in\n{page}");
     }
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/anomalies/A14.json");

@@ -112,7 +112,8 @@ fn chaos_that_keeps_the_minimum() -> Value {
 #[test]
 fn chaos_repeats_its_faults_although_keep_would_now_forbid_them() {
     let project = Project::with(&[("s.json", chaos_that_keeps_the_minimum())]);
-    let run = |options: &str| project.highwater(&format!("run s.json --seed 7 --json {options}")).json();
+    let run =
+        |options: &str| project.highwater(format!("run s.json --seed 7 --json {options}").trim_end()).json();
     let original = run("");
     assert!(original["schedule"].to_string().contains("broker-"), "{}", original["schedule"]);
 
@@ -202,7 +203,7 @@ fn remedies_that_change_steps_or_nodes_have_commands() {
         ("invariants", two_copies, "/cluster/brokers=[1,2,"),
         ("swarm", json!({ "/cluster/config": [{ "num.partitions": 2 }] }), "/cluster/config={"),
     ] {
-        let commands = check_report(&with(failover.clone(), key, value), "highwater run s.json --seed 1");
+        let commands = check_report(&with(failover.clone(), key, value), "highwater run s.json --seed 1 -v");
         assert!(commands.iter().any(|command| command.contains(expected)), "{commands:#?}");
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use history::film::document::FilmMetadata;
 use regex::Regex;
+use search::what_if::WhatIf;
 use serde_json::Value;
 use sim::runner::{self, RunOptions};
 
@@ -61,6 +62,13 @@ fn film_of(lab: &str, text: String) -> Value {
     outcome.report.scope.kafka_version = (lab == "unclean-election").then(|| "4.3.1".to_owned());
     outcome.report.scope.later_kafka_versions = vec!["3.9.1".to_owned()];
     outcome.report.scope.kafka_jars = vec!["policy.jar".to_owned()];
+    let both = search::comparison::side_by_side(
+        &WhatIf { changes: Vec::new() },
+        &scenario,
+        &outcome.report,
+        &outcome.report,
+    );
+    outcome.report.what_if = Some(account::WhatIfReport::Compared(both));
     let about = FilmMetadata {
         program: "test",
         scenario: &scenario,

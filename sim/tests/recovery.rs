@@ -133,7 +133,7 @@ fn a_mutant_that_stalls_a_sound_cluster_fails() {
 #[test]
 fn a_producer_that_never_gets_an_id_still_closes() {
     let report = run(json!({
-        "clients": { "late": { "producer": { "topic": "orders", "rate": "1/s" }, "start": "later" } },
+        "clients": { "late": { "producer": { "topic": "orders", "rate": "1/s", "start": "later" } } },
         "steps": [
             { "intercept": { "api": "InitProducerId", "times": "always", "do": { "error": "COORDINATOR_LOAD_IN_PROGRESS" } } },
             { "start": "late" }, { "wait": "2s" }, { "stop": "late" },

@@ -5,6 +5,7 @@
 
 // Each module imports only those of earlier groups.
 pub mod accepted_file;
+mod step_effects;
 pub mod what_if;
 
 mod budget;

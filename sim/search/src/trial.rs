@@ -17,7 +17,7 @@ use sim::runner::experiment::{Experiment, StepLog};
 use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, StepCheckpoint};
 
 use crate::budget::{Budget, Portion};
-use crate::proof::suspects::is_fault;
+use crate::step_effects::is_fault;
 use crate::what_if::WhatIf;
 
 /// A trial ends after this multiple of the original run's length, and a minute.

@@ -99,6 +99,8 @@ fn false_sentences_are_rejected() {
     let mut rules_against = |sentence: &str| {
         let mut json = json.clone();
         json["proof"] = serde_json::json!({ "certainty": "proved", "text": sentence });
+        // The findings still have the true cause.
+        json["findings"] = Value::Null;
         let objections = verdict::judge(&mut table, &json, "").objections;
         objections.into_iter().map(|it| it.rule).filter(|rule| *rule != verdict::JSON).collect::<Vec<_>>()
     };

@@ -592,8 +592,9 @@ impl History {
             }
         }
         // A record that an election has dropped since may have replaced earlier ones on a replica that had it.
-        for (offset, message) in partition.displaced.iter().filter(|(offset, _)| *offset < partition.cleaned)
-        {
+        // That holds also if the record that has taken its offset was aborted, which clears the offset.
+        let gone = partition.displaced.iter().chain(partition.dropped.keys());
+        for (offset, message) in gone.filter(|(offset, _)| *offset < partition.cleaned) {
             if let Some(key) = self.key(*message) {
                 let highest = last.entry(key).or_insert(*offset);
                 *highest = (*highest).max(*offset);

@@ -36,7 +36,7 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "diverging-fetch-counts",
         checkers: &[Checker::LeaderCandidateCompleteness, Checker::StrongIsr, Checker::LeaderCompleteness],
-        run: ("groups", 21),
+        run: ("groups", 2),
     },
     Entry {
         mutant: "joins-below-epoch-start",
@@ -118,9 +118,9 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "late-marker-accepted",
         checkers: &[Checker::AbortedRead, Checker::LostWrite],
-        run: ("late", 8),
+        run: ("late", 14),
     },
-    Entry { mutant: "late-end-accepted", checkers: &[Checker::AbortedRead], run: ("late", 51) },
+    Entry { mutant: "late-end-accepted", checkers: &[Checker::AbortedRead], run: ("late", 12) },
     Entry {
         mutant: "last-stable-offset-off-by-one",
         checkers: &[Checker::ReadCommitted],

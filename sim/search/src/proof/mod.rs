@@ -8,7 +8,7 @@ mod messages;
 pub(crate) mod names;
 mod series;
 mod smallest;
-pub(crate) mod suspects;
+mod suspects;
 pub(crate) mod symptom;
 
 use account::{Cause, OutageReport, Proof};

@@ -9,7 +9,7 @@ use scenario::Verb;
 use scenario::text::quote_argument;
 use sim::runner::experiment::{Experiment, StepLog, Timing};
 
-use super::suspects::is_fault;
+use crate::step_effects::is_fault;
 
 /// The number of faults in a row from which they are written as a range. Chaos makes hundreds.
 const MIN_RANGE: usize = 6;

@@ -7,9 +7,10 @@ use account::{CausingStep, KeyEventRow, OutageReport};
 use history::run::HARMFUL_DELAY;
 use scenario::{ClientKind, Heal, Scenario, Verb, VerbKind};
 use sim::runner::experiment::{Ending, ExecutedStep, StepLog};
-use wire::ApiKey;
+use world::FaultKind;
 use world::intercept::Action;
-use world::{FaultKind, SentRequests};
+
+use crate::step_effects::{is_fault, is_traffic, joins_group};
 
 /// The number of faults up to which each is left out alone.
 pub(super) const FEW_FAULTS: usize = 8;
@@ -116,10 +117,6 @@ fn is_after(step: &ExecutedStep, seconds: f64) -> bool {
     step.place().at_seconds > seconds + CausingStep::ROUNDING
 }
 
-pub(crate) fn is_fault(step: &ExecutedStep) -> bool {
-    harm(step, &[]).is_some()
-}
-
 /// Returns the repairs and the new traffic that could have set off an outage, in order. `causes` has the faults
 /// that experiments have not ruled out.
 pub(super) fn triggers(
@@ -190,17 +187,14 @@ fn repairs(step: &ExecutedStep, earlier: &ExecutedStep) -> bool {
     }
 }
 
-/// Returns `None` for a repair, a query or traffic. Omitting a producer would prevent any loss, and explain none.
+/// Returns `None` for a step that is no fault.
 fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
     let soon = executed.place().at_seconds + HARMFUL_DELAY.0 as f64 / 1e9;
     let soon_follows = |repair: VerbKind| {
         later.iter().take_while(|it| it.place().at_seconds < soon).any(|it| it.step.verb.kind() == repair)
     };
     Some(match &executed.step.verb {
-        Verb::Command(_) if alters_cluster(executed.requests) || joins_group(executed.requests) => {
-            Harm::Interrupts
-        }
-        verb if !verb.injects_fault() && !executed.reconfigures() => return None,
+        _ if !is_fault(executed) => return None,
         Verb::Wipe(_) | Verb::Restore(_) | Verb::PowerOff(..) => Harm::DestroysData,
         Verb::Link(_) | Verb::Clock(_) | Verb::Reset(_) => Harm::Delays,
         Verb::Disk(disk) if matches!(disk.fault, Some(FaultKind::Slow(_))) => Harm::Delays,
@@ -209,28 +203,4 @@ fn harm(executed: &ExecutedStep, later: &[Arc<ExecutedStep>]) -> Option<Harm> {
         Verb::Cut(_) if soon_follows(VerbKind::Heal) => Harm::Delays,
         _ => Harm::Interrupts,
     })
-}
-
-/// Returns true if a command has written or read messages.
-fn is_traffic(requests: SentRequests) -> bool {
-    requests.contains(ApiKey::Produce) || requests.contains(ApiKey::Fetch)
-}
-
-/// Returns true if a command has joined a group, and so may have taken partitions from its other members.
-fn joins_group(requests: SentRequests) -> bool {
-    requests.contains(ApiKey::JoinGroup) || requests.contains(ApiKey::ConsumerGroupHeartbeat)
-}
-
-/// Returns true if a command has sent a request that can change something. Traffic and new topics do not count: without
-/// them there would be nothing to lose or to wait for.
-fn alters_cluster(requests: SentRequests) -> bool {
-    use ApiKey::*;
-    let only_reads = |api: ApiKey| {
-        api.name().contains("Describe")
-            || api.name().starts_with("List")
-            || matches!(api, ApiVersions | SaslHandshake | SaslAuthenticate | Metadata | FindCoordinator)
-            || matches!(api, OffsetFetch | OffsetForLeaderEpoch)
-    };
-    let alters = |api: ApiKey| !only_reads(api) && api != CreateTopics;
-    !is_traffic(requests) && requests.iter().any(alters)
 }
