@@ -9,7 +9,7 @@ import { buildFilm, KILLED } from "./film.ts";
 import { mockModule } from "./module.ts";
 import { assertSavedRunRepeats, closeSimulator, digest, openSimulator } from "./simulator.ts";
 
-const FIRST_LAB = "b3d565733fa8abd007a2dd50f18ef451d7";
+const FIRST_LAB = "b3637fc1d75647cbaec38a7cdf2688798a";
 
 let browser: Browser;
 

@@ -47,7 +47,8 @@ impl Timeline {
         let is_same_block = |a: &TimelineEntry, b: &TimelineEntry| {
             is_change(a) && is_change(b) || a.tone == Tone::Output && b.tone == Tone::Output
         };
-        let relevance = Relevance::new(report, findings);
+        // Nothing is cut from a story, so no line of it matters more than another.
+        let relevance = Relevance::new(report, if is_story { &[] } else { findings });
         let mut previous_seconds = f64::NAN;
         let mut blocks = Vec::new();
         for entries in entries.chunk_by(is_same_block) {
