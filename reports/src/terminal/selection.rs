@@ -62,7 +62,7 @@ struct Lead<'a> {
 impl<'a> Relevance<'a> {
     pub fn new(report: &RunReport, findings: &[&'a Finding]) -> Relevance<'a> {
         let lead = |finding: &&'a Finding| {
-            let first_cause = finding.cause_seconds.iter().copied().reduce(f64::min);
+            let first_cause = finding.causing_steps.iter().map(|(at, _)| *at).reduce(f64::min);
             let outage = finding.outages.first().map(|index| &report.outages[*index]);
             let onset = outage.map_or(finding.at_seconds, |outage| outage.from_seconds);
             let start = first_cause.unwrap_or(onset - LEAD_SECONDS);
@@ -104,7 +104,8 @@ impl Lead<'_> {
     }
 
     fn is_cause(&self, step: &TimelineEntry) -> bool {
-        self.finding.cause_seconds.iter().any(|at| (at - step.at_seconds).abs() < CausingStep::ROUNDING)
+        let is_at = |at: f64| (at - step.at_seconds).abs() < CausingStep::ROUNDING;
+        self.finding.causing_steps.iter().any(|(at, text)| is_at(*at) && *text == step.text)
     }
 
     /// Without a rerun, any step of that time is worth a look.

@@ -13,12 +13,12 @@ impl Finding {
     /// Takes the cause from a proof. A finding without a line gets that of its last necessary step.
     pub(super) fn blamed(self, report: &RunReport, proof: Option<&Proof>) -> Finding {
         let Some(proof) = proof else { return self };
-        let places = || proof.faults.iter().filter_map(|fault| fault.step.as_ref());
+        let step = |fault: &Cause| Some((fault.step.as_ref()?.at_seconds, fault.text.clone()));
         let of_last_step = proof.last_steps().last().and_then(|cause| line_of(report, cause));
 
         Finding {
             cause: cause(proof),
-            cause_seconds: places().map(|place| place.at_seconds).collect(),
+            causing_steps: proof.faults.iter().filter_map(step).collect(),
             line: self.line.or(of_last_step),
             ..self
         }

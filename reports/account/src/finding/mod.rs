@@ -40,9 +40,9 @@ pub struct Finding {
     pub what: String,
     /// The steps without which the finding is gone.
     pub cause: Option<String>,
-    /// The times of those steps.
+    /// The time of each of those steps, and its text in the timeline.
     #[serde(skip)]
-    pub cause_seconds: Vec<f64>,
+    pub causing_steps: Vec<(f64, String)>,
     pub fix: Option<Fix>,
     /// What to write in the scenario, if that may be at fault.
     pub help: Option<String>,
