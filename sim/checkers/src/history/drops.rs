@@ -5,28 +5,48 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{History, Message, PartitionIndex, Slots, first_at};
+use super::{History, Message, Partition, PartitionIndex, Slots, first_at};
 
 /// The epoch of a dropped record that is not known, so that no leader brings it back.
 const NO_EPOCH: i32 = i32::MIN;
+
+impl Partition {
+    fn add_dropped(&mut self, record: (i64, Message), epoch: i32) {
+        self.dropped.insert(record, epoch);
+        if record.0 < self.cleaned {
+            self.dropped_and_cleaned.insert(record);
+        }
+    }
+}
 
 impl History {
     /// Records that a new leader lacks the records of `epoch` that clients have seen at these offsets.
     pub(crate) fn dropped(&mut self, at: PartitionIndex, offsets: Range<i64>, epoch: i32) {
         let records: Vec<(i64, Message)> = self.records_in(at, offsets).collect();
-        self.partitions[at.0].dropped.extend(records.into_iter().map(|record| (record, epoch)));
+        records.into_iter().for_each(|record| self.partitions[at.0].add_dropped(record, epoch));
     }
 
     /// Records that a message was acknowledged for a record that the newest leader lacks.
     pub(crate) fn acked_dropped(&mut self, at: PartitionIndex, record: (i64, Message), epoch: i32) {
-        self.partitions[at.0].dropped.insert(record, epoch);
+        self.partitions[at.0].add_dropped(record, epoch);
     }
 
     /// Records that a consumer is getting a record that the newest leader lacks. That leader may have the same message there.
     pub(crate) fn read_dropped(&mut self, at: PartitionIndex, record: (i64, Message), epoch: i32) {
         if self.records_in(at, record.0..record.0 + 1).all(|known| known != record) {
-            self.partitions[at.0].dropped.insert(record, epoch);
+            self.partitions[at.0].add_dropped(record, epoch);
         }
+    }
+
+    /// Records that a replica is compacted below `end`. A deposed one may still have dropped records: `has` takes the offset
+    /// and the epoch of a record.
+    pub(crate) fn replica_cleaned(&mut self, at: PartitionIndex, end: i64, has: impl Fn(i64, i32) -> bool) {
+        self.cleaned(at, end);
+
+        let partition = &mut self.partitions[at.0];
+        let passed = partition.dropped.range(..first_at(end));
+        let held = passed.filter(|((offset, _), epoch)| has(*offset, **epoch));
+        partition.dropped_and_cleaned.extend(held.map(|(record, _)| *record));
     }
 
     /// Handles a new leader whose log ends at `log_end`. `has` takes the offset and the epoch of a record.

@@ -198,6 +198,8 @@ struct Partition {
     /// The messages in `slots` and `displaced` that the newest leader does not have at those offsets, each with the
     /// leader epoch of its record.
     dropped: BTreeMap<(i64, Message), i32>,
+    /// The dropped records that a cleaner has passed, and so may have replaced earlier ones with their keys.
+    dropped_and_cleaned: BTreeSet<(i64, Message)>,
     /// The highest log start offset of any replica.
     start: i64,
     /// A replica's log was compacted below this offset.
@@ -218,6 +220,7 @@ impl Partition {
             contents: BTreeMap::new(),
             displaced: BTreeSet::new(),
             dropped: BTreeMap::new(),
+            dropped_and_cleaned: BTreeSet::new(),
             start: 0,
             cleaned: 0,
             replaced_blindly: 0,
@@ -413,6 +416,7 @@ impl History {
         partition.slots.forget_below(offset);
         partition.displaced = partition.displaced.split_off(&first_at(offset));
         partition.dropped = partition.dropped.split_off(&first_at(offset));
+        partition.dropped_and_cleaned = partition.dropped_and_cleaned.split_off(&first_at(offset));
         partition.kept_keys.retain(|_, kept| *kept >= offset);
     }
 
@@ -593,7 +597,7 @@ impl History {
         }
         // A record that an election has dropped since may have replaced earlier ones on a replica that had it.
         // That holds also if the record that has taken its offset was aborted, which clears the offset.
-        let gone = partition.displaced.iter().chain(partition.dropped.keys());
+        let gone = partition.displaced.iter().chain(&partition.dropped_and_cleaned);
         for (offset, message) in gone.filter(|(offset, _)| *offset < partition.cleaned) {
             if let Some(key) = self.key(*message) {
                 let highest = last.entry(key).or_insert(*offset);

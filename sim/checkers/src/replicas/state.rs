@@ -11,7 +11,7 @@ use world::SimTime;
 use super::contiguous_sequences::Producers;
 use super::lineage::Lineage;
 use super::losses::Evidence;
-use super::terms::Term;
+use super::terms::{Term, epoch_at};
 use crate::evidence::clock::Moment;
 use crate::evidence::copies::DiskFault;
 
@@ -81,6 +81,10 @@ impl Replica {
         (self.log_end, self.truncated_to) = (to, to);
         self.high_watermark = self.high_watermark.min(to);
         self.flushed = self.flushed.min(to);
+    }
+
+    pub(super) fn has(&self, offset: i64, epoch: i32) -> bool {
+        offset < self.log_end && epoch_at(&self.epochs, offset) == Some(epoch)
     }
 
     pub(super) fn last_epoch(&self) -> Option<i32> {

@@ -105,8 +105,12 @@ impl Partition {
 
     /// Returns whether any disk has a record, also that of a broker that is down.
     pub(crate) fn any_replica_has(&self, offset: i64, epoch: i32) -> bool {
-        let has = |log: &Replica| offset < log.log_end && epoch_at(&log.epochs, offset) == Some(epoch);
-        self.replicas.values().any(has)
+        self.replicas.values().any(|log| log.has(offset, epoch))
+    }
+
+    /// Returns whether a broker's disk has a record.
+    pub(crate) fn replica_has(&self, broker: i32, offset: i64, epoch: i32) -> bool {
+        self.replicas.get(&broker).is_some_and(|log| log.has(offset, epoch))
     }
 
     /// Returns the producer id of the batch that was appended at these offsets in an epoch.

@@ -162,7 +162,9 @@ impl Checkers {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 // Look now, because a later cleaning makes the checkers forget these batches.
                 self.inspect_batches_of_commands(|other| other == at);
-                self.history.cleaned(at, *first_dirty);
+                let model = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+                let has = |offset, epoch| model.is_some_and(|model| model.replica_has(id, offset, epoch));
+                self.history.replica_cleaned(at, *first_dirty, has);
                 if matches!(event, Event::LogCleaned { .. }) {
                     self.ledger.book_mut(at).topic.cleaned.insert(id, *first_dirty);
                 }
