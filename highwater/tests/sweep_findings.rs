@@ -1,4 +1,4 @@
-//! What a sweep says about its failures: one explanation of each kind, and results for CI whose names stay.
+//! Tests that a sweep explains each kind of failure once, and that its CI results have stable names.
 
 use serde_json::json;
 

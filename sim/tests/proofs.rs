@@ -615,7 +615,8 @@ fn bounded_failover(bound: &str, fault: Value) -> Value {
 #[test]
 fn a_broken_bound_has_the_proof_of_its_outage_and_a_fix_with_which_it_holds() {
     let report = investigated(bounded_failover("3s", json!({ "kill": "broker-1" })));
-    let (violation, outage) = (&report.violations[0], &report.outages[0]);
+    let violation = &report.violations[0];
+    let outage = &report.outages[0];
     assert_eq!(faults(&outage.proof), ["kill broker-1"]);
     assert_eq!(violation.proof, outage.proof);
 

@@ -223,7 +223,8 @@ fn going_back_by_replay_restores_the_same_session() {
         let mut restored = shell.clone();
         assert_eq!(restored.prompt(), expected.prompt());
         for line in ["wait 3s", "status", "save s.json"] {
-            let (found, wanted) = (restored.line(line), expected.line(line));
+            let found = restored.line(line);
+            let wanted = expected.line(line);
             assert_eq!(found.files, wanted.files);
             assert_eq!(found.text.matches("m\n").count(), wanted.text.matches("m\n").count());
         }

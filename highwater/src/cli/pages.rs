@@ -104,7 +104,7 @@ fn investigated(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, Ru
 /// Repeats a run that gets no page, only to explain it. Skips scenarios with programs or on Apache Kafka, which are slow,
 /// and all runs after ^C. Errors are ignored: the sweep already has this run's verdict, and only the explanation is lost.
 pub fn explain(scenario: &Scenario, seed: u64, reproduce: String) -> Option<RunReport> {
-    // Only the flag tells of a program that a swarm draws.
+    // `programs` omits those that a swarm draws, so check the flag that allows them too.
     let has_programs = scenario.programs().next().is_some() || !scenario.allow_flag().is_empty();
     let is_expensive = has_programs || scenario.distribution().is_some();
     if is_expensive || pool::interrupted() {

@@ -117,7 +117,7 @@ impl History {
 
         let snapshot = &mut self.snapshots[index];
         if snapshot.kind == SnapshotKind::MidWait {
-            // It only served to shorten a replay.
+            // A snapshot inside a wait is only a cache for replays, so it can be dropped.
             self.snapshots.remove(index);
         } else {
             snapshot.pending_output = snapshot.host.lab.as_mut().and_then(Lab::drop_cluster);

@@ -58,7 +58,7 @@ impl Shell {
             self.host.advance(next);
             self.reap_jobs();
             if self.recover_from_crash(&before) {
-                // They belong to the time that has just been undone.
+                // The recovery has rolled this wait back, so its snapshots are stale.
                 self.history.discard_mid_wait_snapshots();
                 return;
             }

@@ -30,7 +30,8 @@ impl TransactionShard {
         // Version 0 records lack the fields added in version 1.
         let version = i16::from(cx.server_version() >= 1);
         if version == 0 {
-            (value.previous_producer_id, value.next_producer_id) = (-1, -1);
+            value.previous_producer_id = -1;
+            value.next_producer_id = -1;
             value.client_transaction_version = 0;
         }
         let value = value.encode_value(version).expect("a transaction fits into its record");
@@ -54,8 +55,8 @@ impl TransactionShard {
             .finish(cx.ctx.codecs, &BatchOptions::default())
             .expect("building an uncompressed batch cannot fail");
         let Cx { ctx, image, replicas, .. } = cx;
-        let (batch, off) = (Rope::from(batch), Verification::Off);
-        let appended = replicas.append_state(ctx, image, self.log(), self.epoch, &batch, off);
+        let batch = Rope::from(batch);
+        let appended = replicas.append_state(ctx, image, self.log(), self.epoch, &batch, Verification::Off);
         match appended {
             Ok(required_offset) => {
                 let deadline = cx.ctx.now.mono + timeout;
@@ -160,7 +161,8 @@ impl TransactionShard {
         let entry = self.entries.get_mut(id).expect("an id with a pending change keeps its entry");
         entry.pending = None;
         result?;
-        let (state, before) = (next.state, entry.current.state);
+        let state = next.state;
+        let before = entry.current.state;
         assert!(state.may_follow(before), "{id}: {} after {}", state.name(), before.name());
         let from = (!entry.is_new).then(|| entry.current.state.name());
         cx.ctx.event(|| Event::TransactionStateChanged {
