@@ -589,19 +589,18 @@ impl History {
     /// Returns the highest known offset of each key. The map is empty if the partition was never compacted.
     fn last_of_keys(&self, partition: &Partition) -> BTreeMap<u64, i64> {
         let mut last = BTreeMap::new();
-        let slots = if partition.cleaned > 0 { partition.slots.slots.iter() } else { Default::default() };
-        for (i, message) in slots.enumerate() {
-            if let Some(key) = self.key(*message) {
-                last.insert(key, partition.slots.base + i as i64);
-            }
+        if partition.cleaned == 0 {
+            return last;
         }
-        // A record that an election has dropped since may have replaced earlier ones on a replica that had it.
-        // That holds also if the record that has taken its offset was aborted, which clears the offset.
-        let gone = partition.displaced.iter().chain(&partition.dropped_and_cleaned);
-        for (offset, message) in gone.filter(|(offset, _)| *offset < partition.cleaned) {
-            if let Some(key) = self.key(*message) {
-                let highest = last.entry(key).or_insert(*offset);
-                *highest = (*highest).max(*offset);
+
+        let latest = (partition.slots.base..).zip(partition.slots.slots.iter().copied());
+        let displaced = partition.displaced.iter().copied().filter(|(offset, _)| *offset < partition.cleaned);
+        let kept = latest.chain(displaced).filter(|record| !partition.dropped.contains_key(record));
+        // A record that an election has dropped has replaced earlier ones only on a replica whose cleaner passed it.
+        for (offset, message) in kept.chain(partition.dropped_and_cleaned.iter().copied()) {
+            if let Some(key) = self.key(message) {
+                let highest = last.entry(key).or_insert(offset);
+                *highest = (*highest).max(offset);
             }
         }
         for (key, offset) in &partition.kept_keys {

@@ -136,21 +136,24 @@ fn missing_last_message_of_a_key_is_lost_despite_compaction() {
 #[test]
 fn a_dropped_record_replaces_a_message_only_if_a_cleaner_has_passed_it() {
     // Whether the replica that is cleaned has the dropped record, before and after the election.
-    for (before, after, lost) in
-        [(true, false, vec![]), (false, true, vec![]), (false, false, vec![(0, m(0))])]
-    {
-        let mut h = History::default();
-        h.keys(0, 1);
-        let t = h.partition("t", 0);
-        h.acked(t, 0, 0, 0..2);
-        if before {
-            h.replica_cleaned(t, 2, |_, _| true);
-        }
-        h.dropped(t, 1..2, 0);
-        h.aborted(t, 1);
-        h.replica_cleaned(t, 2, |_, _| after);
+    let cases = [(true, false, vec![]), (false, true, vec![]), (false, false, vec![(0, m(0))])];
+    for (before, after, lost) in cases {
+        for is_offset_cleared in [false, true] {
+            let mut h = History::default();
+            h.keys(0, 1);
+            let t = h.partition("t", 0);
+            h.acked(t, 0, 0, 0..2);
+            if before {
+                h.replica_cleaned(t, 2, |_, _| true);
+            }
+            h.dropped(t, 1..2, 0);
+            if is_offset_cleared {
+                h.aborted(t, 1);
+            }
+            h.replica_cleaned(t, 2, |_, _| after);
 
-        assert_eq!(missing(&h, t), lost, "{before} {after}");
+            assert_eq!(missing(&h, t), lost, "{before} {after} {is_offset_cleared}");
+        }
     }
 }
 
