@@ -91,7 +91,7 @@ job merge sweeps background
 # The core has no clock, thread, socket or file.
 check bare-metal 5 x86_64-unknown-none \
   "cargo check --quiet --target x86_64-unknown-none $aside -p highwater-wire -p highwater-broker-core -p highwater-client"
-check causes 3 "checked python" "tests/judge_of_causes/judge $checked --outages 40"
+check causes 3 "checked python" "tests/judge_of_causes/judge $checked --failures 8"
 check plans 3 "checked python" "$judge_plans predictions one-replica-no-idempotence two-racks"
 check budgets 5 "checked valgrind" ".ci/budget $checked --checked"
 check sweeps 5 checked ".ci/sweeps $checked"
@@ -208,9 +208,9 @@ check rdkafka 15 rustfmt "tests/interop/rdkafka/run"
 
 job nightly sweeps background
 check budget-pairs 10 "checked valgrind python" ".ci/budget $checked --pairs"
-check causes-full 10 "checked python" "
-  tests/judge_of_causes/judge $checked --draws 170 250 259 274 283 1001 1124 1140 2061 2106
-  tests/judge_of_causes/judge $checked --outages 1000"
+check causes-full 20 "checked python" "
+  tests/judge_of_causes/judge $checked --files scenarios/incidents/*.json
+  tests/judge_of_causes/judge $checked --failures 100"
 check plans-full 25 "checked python" "
   $judge_plans predictions --jobs 2
   $judge_plans shortcuts one-replica two-racks --jobs 2

@@ -5,10 +5,9 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { readFilmText } from "../src/film/read.ts";
 import type { StorySubject } from "../src/film/story.ts";
-import { causeChain, noteAt } from "../src/run/causes.ts";
 import { headlineOf, outcomeOf } from "../src/run/headline.ts";
 import { countAt } from "../src/run/messages.ts";
-import { replicaLabel, replicaStates } from "../src/run/replica-state.ts";
+import { noteAt } from "../src/run/notes.ts";
 import type { Run } from "../src/run/run.ts";
 import { spanAt } from "../src/run/spans.ts";
 import {
@@ -21,7 +20,6 @@ import {
   storyOf,
   subjectKey,
 } from "../src/run/subject.ts";
-import { buildRun } from "./film.ts";
 
 const read = (path: string) => readFilmText(gunzipSync(readFileSync(path)).toString());
 const ISR = { kind: "isr", partition: 0 } as const;
@@ -41,12 +39,6 @@ test("a killed leader is told from its death to its return", () => {
     [5e6, 15e6, run.end].map((at) => isAbnormal(run, ISR, at)),
     [false, true, false],
   );
-  assert.equal(causeChain(run, ISR, 5e6), null);
-  assert.deepEqual(
-    causeChain(run, ISR, opening)?.links.map(({ word }) => word),
-    ["broker-2 leads", "broker-1 fenced", "no heartbeat", "broker-1 killed"],
-  );
-  assert.equal(causeChain(run, ISR, run.end)?.title, "Why did the ISR change?");
 });
 
 test("a lab opens when the election has settled, and the arrow keys stop there only once", () => {
@@ -108,19 +100,4 @@ test("a film without a story opens, and asserts nothing", () => {
   const { summary, warning, detail } = headlineOf(run, ISR, 5e6);
   assert.equal(summary + warning, "");
   assert.match(detail, /highwater page FILM/);
-});
-
-test("a new replica is catching up, and not out", () => {
-  const change = { kind: "partition", partition: 0, leader: 1, epoch: 0, elr: [] };
-  const run = buildRun({
-    facts: [
-      { ...change, at: 2e6, replicas: [1, 2, 3, 4], isr: [1, 2, 3], reason: "Reassignment" },
-      { ...change, at: 4e6, replicas: [1, 2, 3, 4], isr: [1, 2, 3, 4], reason: "AlterPartition" },
-      { ...change, at: 6e6, replicas: [1, 2, 3, 4], isr: [1, 2, 3], reason: "AlterPartition" },
-    ],
-  });
-  const words = [1e6, 3e6, 5e6, 7e6].map((at) =>
-    replicaLabel(spanAt(replicaStates(run, run.partitions[0], 4), at).value),
-  );
-  assert.deepEqual(words, ["no replica", "catching up", "in sync", "out"]);
 });

@@ -10,7 +10,6 @@ import { isAffected, underReplicatedCurve } from "../src/picture/under-replicate
 import { logAt, logEnd } from "../src/run/logs.ts";
 import { countAt, NEVER } from "../src/run/messages.ts";
 import { firstReads, positionAt } from "../src/run/reads.ts";
-import { replicaLabel, replicaStates } from "../src/run/replica-state.ts";
 import type { Run } from "../src/run/run.ts";
 import { traceMessage } from "../src/run/trace.ts";
 import { openCurve, recordRangesAt } from "../src/run/transactions.ts";
@@ -36,17 +35,16 @@ function createdAgain(reads: readonly number[]): Run {
   });
 }
 
-const labelsOf = (run: Run) =>
-  replicaStates(run, run.partitions[0], 1).map(({ from, value }) => [from / SECOND, replicaLabel(value)]);
+const leadersOf = (run: Run) => run.partitions[0].history.map(({ from, value }) => [from / SECOND, value.leader]);
 const traceOf = (run: Run, index: number) =>
   traceMessage(run, index).map(({ at, text }) => `${Math.floor(at / SECOND)} ${text}`);
 
 test("a deleted partition has no replicas and no records, and is not under-replicated", () => {
   const run = createdAgain([]);
-  assert.deepEqual(labelsOf(run), [
-    [0, "leader"],
-    [3, "no replica"],
-    [5, "leader"],
+  assert.deepEqual(leadersOf(run), [
+    [0, 1],
+    [3, null],
+    [5, 1],
   ]);
   assert.equal(logEnd(run.logs[0], 4 * SECOND), 0);
   assert.deepEqual(logAt(run.logs[0], 7 * SECOND), { ranges: [{ first: 0, next: 1, epoch: 0 }], lost: [] });
@@ -58,9 +56,9 @@ test("a deleted partition has no replicas and no records, and is not under-repli
 test("a partition has no leader before it is created", () => {
   const film = buildFilm();
   const facts = [...film.facts.filter(({ kind }) => kind !== "partition"), { at: 4 * SECOND, ...CREATED }];
-  assert.deepEqual(labelsOf(readFilm({ ...film, facts })), [
-    [0, "no replica"],
-    [4, "leader"],
+  assert.deepEqual(leadersOf(readFilm({ ...film, facts })), [
+    [0, null],
+    [4, 1],
   ]);
 });
 

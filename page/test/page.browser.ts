@@ -91,29 +91,15 @@ test("a page with several labs shows the one that is chosen, and links lead to i
   assert.deepEqual([...problems, ...linked.problems], []);
 });
 
-test("the cause chain of a leader change leads back to the kill", async () => {
-  const { page } = await reopen(browser, pages["kill-broker-1"]);
-  const why = page.getByRole("region", { name: "Why" });
-  assert.match(
-    await why.innerText(),
-    /Why did the leader change\? Likely:.*fenced.*no heartbeat.*for 9\.\d s.*killed/s,
-  );
-  await why.getByRole("button", { name: /killed/ }).press("Enter");
-  assert.equal(await headline(page), "In sync: 1, 2 and 3. But 1 is dead.");
-});
-
 const NEEDS_PROGRAM = { skip: skipWithout(PROGRAM, existsSync(PROGRAM)) };
 
-test("a loss and a failed run show the proved fault, and further causes get no arrow", NEEDS_PROGRAM, async () => {
+test("an unmet expectation shows its proved cause", NEEDS_PROGRAM, async () => {
   const unmet = '/finally={"expect":[{"client":"shop","lost":0}]}';
   const { page } = await reopen(
     browser,
     pageOfRun("../scenarios/labs/unclean-election.json", "--seed", "7", "--set", unmet),
   );
-  const why = page.getByRole("region", { name: "Why" });
   const failure = page.getByRole("article").filter({ hasText: "error: finally" });
-  assert.match(await why.innerText(), /gone\?\n.*proved, /s);
-  assert.match(await why.locator(".further").last().innerText(), /unclean.leader.election.enable/);
   assert.match(await failure.innerText(), /^error: .*found lost 613.*cause:\s+step/s);
   await page.getByRole("slider", { name: "Time" }).press("Home");
   await failure.waitFor({ state: "hidden" });
@@ -137,7 +123,7 @@ test("a lab opens on a settled state, and a link still leads to the election", N
   assert.match(await text(), /Broker 1 is out.*The next replica in the ISR leads now/s);
   assert.doesNotMatch(await text(), /fell back|Nobody has noticed/);
 
-  await page.getByRole("button", { name: /broker-2 leads/ }).press("Enter");
+  await page.keyboard.press("ArrowLeft");
   await page.getByText("fell back").first().waitFor();
   const election = await page.locator(".player output").innerText();
   await page.waitForFunction((seconds) => location.hash.startsWith(`#t=${seconds}.`), Number.parseInt(election, 10));
@@ -153,18 +139,13 @@ test("a note about an earlier state is folded", async () => {
   assert.match(await note.innerText(), /s\n+\w/);
 });
 
-test("causes that no longer apply cannot be seen or focused, and return with their moment", async () => {
+test("a finding is not shown before its moment, and returns with it", async () => {
   const { page } = await reopen(browser, pages["kill-broker-1"]);
   const text = () => page.getByRole("tabpanel").innerText();
   const before = await text();
   await page.keyboard.press("Home");
   assert.doesNotMatch(await text(), /Why|outage/);
   assert.equal(await page.getByRole("button", { name: /killed|outage/ }).count(), 0);
-  const takesFocus = (button: HTMLElement) => {
-    button.focus();
-    return document.activeElement === button;
-  };
-  assert.equal(await page.locator(".chain button").first().evaluate(takesFocus), false);
   for (const key of ["ArrowRight", "ArrowRight"]) await page.keyboard.press(key);
   assert.equal(await text(), before);
 });

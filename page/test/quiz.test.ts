@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { readFilm } from "../src/film/read.ts";
 import { buildCards } from "../src/lesson/cards.ts";
 import { seedOfStudent, writeQuiz } from "../src/lesson/homework.ts";
-import { statusAt } from "../src/run/replica-state.ts";
+import { statusAt } from "../src/run/run.ts";
 import { spanAt } from "../src/run/spans.ts";
 import { loadFilm, PROGRAM, skipWithout } from "./browser.ts";
 import { gradeText } from "./grade.ts";

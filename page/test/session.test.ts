@@ -101,7 +101,7 @@ test("a waiting message keeps its acks, and acks=0 does not notice a cut", { ski
   );
   assert.deepEqual(
     player.causes("message").map(({ kind }) => kind),
-    ["no_response", "cut", "step"],
+    ["no_response", "cut"],
   );
   assert.deepEqual(player.timers(), ["delivery shop", "request shop"]);
 });

@@ -1,13 +1,14 @@
-//! The terminal, the JSON, the film and its story name the same causes, and only faults that can be causes.
+//! The terminal, the JSON and the film name the same causes, and only faults that can be causes.
 
 use std::path::Path;
 
 use account::RunReport;
+use history::film::document::FilmMetadata;
 use history::film::format::Kind;
 use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
-use story::{Chain, Story, Subject};
+use story::Story;
 
 use crate::draws::{Draw, for_all};
 
@@ -36,11 +37,8 @@ fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
     Some((outcome.report, story))
 }
 
-/// Returns each chain with this title as `effect < cause < cause`.
-fn chains(story: &Story, title: &str) -> Vec<String> {
-    let words =
-        |chain: Chain| chain.links.into_iter().map(|it| it.cause.text).collect::<Vec<_>>().join(" < ");
-    story.told(Subject::Isr(0)).chains().into_iter().filter(|it| it.title == title).map(words).collect()
+fn proved_steps(proof: &Option<account::Proof>) -> Vec<&str> {
+    proof.iter().flat_map(|proof| &proof.faults).map(|step| step.text.as_str()).collect()
 }
 
 fn shop(topic: Value, config: Value, steps: Value) -> Value {
@@ -51,7 +49,7 @@ fn shop(topic: Value, config: Value, steps: Value) -> Value {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
+fn a_slow_link_is_blamed_and_a_harmless_fault_beside_it_is_not() {
     let slow = "link broker-1 to broker-2: latency 20s";
     for harmless in [
         json!({ "link": { "from": "lab", "to": "broker-4", "latency": "1ms" } }),
@@ -61,78 +59,34 @@ fn the_terminal_and_the_page_blame_the_slow_link_and_credit_the_heal() {
     ] {
         let steps = json!([{ "wait": "5s" }, { "link": { "from": "broker-1", "to": "broker-2", "latency": "20s" } },
             { "wait": "2s" }, harmless, { "wait": "20s" }, { "heal": "everything" }, { "wait": "40s" }]);
-        let (report, story) =
+        let (report, _) =
             run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), json!({}), steps), 1).unwrap();
-        assert_eq!(report.outages[0].causes().last().unwrap().text, slow);
-        assert_eq!(
-            chains(&story, "Why did the ISR change?"),
-            [&format!("ISR 1 3 < {slow}"), "ISR 1 2 3 < heal all network, disk and clock faults"]
-        );
+        assert_eq!(proved_steps(&report.outages[0].proof), [slow]);
     }
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn messages_are_refused_only_after_the_isr_has_shrunk() {
-    let (report, story) = run(&lab("min-isr"), 6).unwrap();
-    let told = chains(&story, "Why do messages fail?");
-    assert!(told[0].starts_with("messages fail < min.insync.replicas=2 < ISR "), "{told:?}");
-    assert_eq!(late_causes(&report, &story), [""; 0]);
-}
-
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_partition_without_its_only_replica_does_not_blame_min_isr() {
-    let topic = json!({ "name": "t", "assignment": [[1]], "config": { "min.insync.replicas": 2 } });
-    let config = json!({ "delivery.timeout.ms": 3000, "request.timeout.ms": 2000 });
-    let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wipe": "broker-1" }, { "wait": "20s" }]);
-    let (_, story) = run(&shop(topic.clone(), config.clone(), steps), 1).unwrap();
-    // The loss takes the place of the failures as the question.
-    let told = chains(&story, "Why are acknowledged messages gone?");
-    assert!(told[0].contains("wipe") && !told[0].contains("min.insync.replicas"), "{told:?}");
-
-    let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "20s" }]);
-    let (_, story) = run(&shop(topic, config, steps), 1).unwrap();
-    assert_eq!(
-        chains(&story, "Why do messages fail?")[0],
-        "messages fail < nobody leads < broker-1 fenced < no heartbeat < broker-1 killed"
-    );
-}
-
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_duplicate_is_not_blamed_on_a_later_kill() {
+fn duplicates_that_either_of_two_faults_causes_name_both() {
     let steps = json!([{ "wait": "2s" }, { "intercept": { "api": "Produce", "do": "drop_response" } },
         { "wait": "5s" }, { "kill": "broker-3" }, { "wait": "1s" }]);
     let config = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
     let document = shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), config, steps);
-    let (_, story) = run(&crate::harm::allowed(&document), 1).unwrap();
-    let told = chains(&story, "Why this violation?");
-    // The kill makes requests time out, and their retries reorder later messages.
-    assert_eq!(told[0], "nonmonotonic-send on t-0 < kill broker-3");
-    assert!(told[1].starts_with("duplicate on t-0 < intercept") && !told[1].contains("kill"), "{told:?}");
-    assert!(chains(&story, "The last change").contains(&"broker-3 killed".to_owned()));
-}
+    let (report, _) = run(&crate::harm::allowed(&document), 1).unwrap();
 
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_member_that_is_killed_before_its_assignment_is_out_because_of_that_kill() {
-    let steps = json!([{ "wait": "2s" }, { "kill": "billing" }, { "start": "billing" }, { "wait": "30s" }]);
-    let mut document = shop(json!({ "name": "t" }), json!({}), steps);
-    document["clients"]["billing"] =
-        json!({ "consumer": { "topics": ["t"], "group": "g", "config": { "session.timeout.ms": 6000 } } });
-    let (_, story) = run(&document, 1).unwrap();
-    let facts = &story.run.facts;
-    let cause = &facts[facts.iter().find(|it| matches!(it.kind, Kind::Left { .. })).unwrap().cause.unwrap()];
-    assert_eq!((&*cause.who, cause.text()), ("billing", "killed"));
+    let steps = proved_steps(&report.violations.iter().find(|it| it.name == "duplicate").unwrap().proof);
+    assert_eq!(steps, ["intercept Produce: drop the response and close the connection", "kill broker-3"]);
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_silence_lasts_at_least_a_session() {
     let (_, story) = run(&lab("zombie-leader"), 16).unwrap();
-    let links = story.told(Subject::Isr(0)).chains().into_iter().flat_map(|chain| chain.links);
-    let silences: Vec<i64> = links.filter_map(|link| link.lasted).collect();
+    let silence = |fact: &history::film::format::Fact| match fact.kind {
+        Kind::Fenced { silent_since, .. } => silent_since.map(|since| fact.at - since),
+        _ => None,
+    };
+    let silences: Vec<i64> = story.run.facts.iter().filter_map(silence).collect();
     assert!(
         !silences.is_empty() && silences.iter().all(|it| (9_000_000..10_200_000).contains(it)),
         "{silences:?}"
@@ -168,73 +122,43 @@ fn a_lost_record_is_told_from_the_one_that_took_its_offset() {
     );
 }
 
-fn first_chain(story: &Story, title: &str) -> Chain {
-    story.told(Subject::Isr(0)).chains().into_iter().find(|it| it.title == title).unwrap()
-}
-
-fn proved_links(chain: &Chain) -> Vec<&str> {
-    chain.links.iter().filter(|it| it.cause.is_proved).map(|it| &*it.cause.text).collect()
-}
-
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_power_loss_is_proved_on_the_page_and_no_broker_loses_power_because_of_another() {
-    let (report, story) = run(&lab("power-loss"), 20).unwrap();
-    let chain = first_chain(&story, "Why are acknowledged messages gone?");
-    let finding = report.violations.iter().find(|it| it.name == "lost-write").unwrap();
-    assert_eq!(chain.proof, Some(finding.proof.as_ref().unwrap().sentence()));
-    assert_eq!(proved_links(&chain), ["broker-1 power lost", "broker-2 power lost", "broker-3 power lost"]);
-    assert!(chain.links[1..].iter().all(|it| it.is_further), "{chain:?}");
+fn the_film_has_the_steps_that_a_loss_needs() {
+    let scenario = parse(&lab("power-loss")).unwrap();
+    let options = RunOptions { film: true, ..RunOptions::of_seed(20) };
+    let mut outcome = runner::run(&scenario, &options).unwrap();
+    let losses = |outcome: &runner::Outcome| {
+        let about =
+            FilmMetadata { program: "", scenario: &scenario, text: "", set: &[], report: &outcome.report };
+        outcome.film.as_ref().unwrap().document(&about).losses
+    };
+    assert!(losses(&outcome)[0].causes.is_empty());
+
+    search::investigate(&scenario, &RunOptions::of_seed(20), &mut outcome, search::Effort::Budgeted).unwrap();
+    let facts = &outcome.film.as_ref().unwrap().facts;
+    let causes = losses(&outcome).remove(0).causes;
+    assert!(!causes.is_empty());
+    assert!(causes.iter().all(|it| matches!(&facts[*it].kind, Kind::Step { verb } if verb == "power_off")));
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn refused_messages_have_the_cause_of_their_error_and_the_proof_of_their_outage() {
-    let (report, story) = run(&lab("min-isr"), 6).unwrap();
-    let (outage, chain) = (&report.outages[0], first_chain(&story, "Why do messages fail?"));
-    assert_eq!(outage.causes()[0].kind.name(), "below_min_isr");
-    assert_eq!(chain.proof, Some(outage.proof.as_ref().unwrap().sentence()));
-    assert_eq!(proved_links(&chain), ["broker-3 killed"]);
-}
+    let (report, _) = run(&lab("min-isr"), 6).unwrap();
+    let outage = &report.outages[0];
 
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_chain_follows_the_proof_of_the_report_and_not_its_own_rules() {
-    let steps = json!([{ "wait": "2s" }, { "kill": "broker-4" }, { "kill": "broker-1" }, { "wipe": "broker-1" },
-        { "wait": "1s" }, { "kill": "broker-3" }]);
-    let scenario = parse(&shop(json!({ "name": "t", "assignment": [[1]] }), json!({}), steps)).unwrap();
-    let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
-    let told = |proved: Option<&str>| {
-        let proof = proved.map(|text| {
-            let fault = outcome.steps.steps.iter().map(|it| it.cause.clone()).find(|it| it.text == text);
-            crate::proofs::proof_of(fault)
-        });
-        let mut report = outcome.report.clone();
-        report.violations.iter_mut().for_each(|it| it.proof.clone_from(&proof));
-        let story = Story::of(outcome.film.as_ref().unwrap(), &scenario, &report);
-        let chain = first_chain(&story, "Why are acknowledged messages gone?");
-        let links: Vec<_> =
-            chain.links[1..].iter().map(|it| format!("{} ({})", it.cause.text, it.when())).collect();
-        (chain.proof.is_some(), links.join(", "))
-    };
-    for (proved, has_proof, links) in [
-        (None, false, "broker-1 wiped (2.000 s)"),
-        (Some("wipe broker-1"), true, "broker-1 wiped (proved, 2.000 s)"),
-        (Some("kill broker-4"), true, "broker-1 wiped (likely, 2.000 s), kill broker-4 (proved, 2.000 s)"),
-        (Some("kill broker-3"), false, "broker-1 wiped (2.000 s)"),
-        (Some("no fault"), true, ""),
-    ] {
-        assert_eq!(told(proved), (has_proof, links.to_owned()), "{proved:?}");
-    }
+    assert_eq!(outage.causes()[0].kind.name(), "below_min_isr");
+    assert!(outage.causes_with_step().last().unwrap().text.ends_with("broker-3"), "{outage:#?}");
 }
 
 /// Returns the effects that have a later cause.
 fn late_causes(report: &RunReport, story: &Story) -> Vec<String> {
     let (facts, mut late) = (&story.run.facts, Vec::new());
-    for phase in report.outages.iter().flat_map(|outage| &outage.phases) {
-        let mut steps = phase.causes.iter().filter_map(|cause| cause.step.as_ref());
+    for outage in &report.outages {
+        let mut steps = outage.proof.iter().flat_map(|proof| &proof.faults).flat_map(|cause| &cause.step);
         late.extend(
-            steps.any(|step| step.at_seconds > phase.to_seconds + 1e-6).then(|| format!("{phase:?}")),
+            steps.any(|step| step.at_seconds > outage.to_seconds + 1e-6).then(|| format!("{outage:?}")),
         );
     }
     for found in &report.violations {
@@ -247,15 +171,11 @@ fn late_causes(report: &RunReport, story: &Story) -> Vec<String> {
             .filter(|it| it.cause.is_some_and(|cause| facts[cause].at > it.at))
             .map(|it| format!("{it:?}")),
     );
-    let chains = story.subjects().into_iter().flat_map(|subject| story.told(subject).chains());
-    let is_late = |it: &Chain| it.links[0].at > it.from || !it.links.is_sorted_by(|a, b| a.at >= b.at);
-    late.extend(chains.filter(is_late).map(|chain| format!("{chain:?}")));
     late
 }
 
 /// Returns the places in which the step with this index is given as a cause.
-fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
-    let (label, facts) = (format!("step {index}"), &story.run.facts);
+fn blame_on(index: usize, report: &RunReport) -> Vec<String> {
     // The timeline and the list of steps show every step.
     let report = RunReport {
         timeline: Vec::new(),
@@ -273,30 +193,7 @@ fn blame_on(index: usize, report: &RunReport, story: &Story) -> Vec<String> {
         // A proof also lists the steps that it has tried in vain. The JSON has those that it blames.
         format!("{:?}", Vec::from_iter(report.outages.iter().map(|it| (&it.phases, &it.tried)))),
     ];
-    let mut blame: Vec<String> =
-        texts.iter().filter_map(|it| Some(pattern.find(it)?.as_str().to_owned())).collect();
-    let is_step = |fact: usize| facts[fact].who == label;
-    let is_own = |fact: usize| {
-        is_step(fact)
-            || matches!(facts[fact].kind, Kind::Process { .. }) && facts[fact].cause.is_some_and(is_step)
-    };
-    let effects = (0..facts.len()).filter(|it| !is_own(*it) && facts[*it].cause.is_some_and(is_own));
-    blame.extend(effects.map(|it| format!("{:?}", facts[it])));
-    blame.extend(
-        story
-            .run
-            .losses
-            .iter()
-            .filter(|it| it.causes.iter().copied().any(is_own))
-            .map(|it| format!("{it:?}")),
-    );
-    let chains = story.subjects().into_iter().flat_map(|subject| story.told(subject).chains());
-    blame.extend(
-        chains
-            .filter(|it| it.links[1..].iter().filter_map(|link| link.fact).any(is_own))
-            .map(|it| format!("{it:?}")),
-    );
-    blame
+    texts.iter().filter_map(|it| Some(pattern.find(it)?.as_str().to_owned())).collect()
 }
 
 /// Draws steps that are too small or too short to harm, or are on a path that nothing uses.
@@ -364,7 +261,7 @@ fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
         };
         assert_eq!(late_causes(&report, &story), [""; 0]);
         for index in added {
-            assert_eq!(blame_on(index, &report, &story), [""; 0], "{}", draw.document["steps"][index]);
+            assert_eq!(blame_on(index, &report), [""; 0], "{}", draw.document["steps"][index]);
         }
     });
 }
@@ -373,10 +270,9 @@ fn a_harmless_fault_is_never_a_cause_and_no_cause_follows_its_effect() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_search_for_blame_finds_a_real_cause_in_every_output() {
     let steps = json!([{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "15s" }]);
-    let (report, story) =
+    let (report, _) =
         run(&shop(json!({ "name": "t", "assignment": [[1, 2, 3]] }), json!({}), steps), 1).unwrap();
-    let blame = blame_on(1, &report, &story);
-    for output in ["\"step\"", "CausingStep", "Fact {", "Chain {"] {
-        assert!(blame[1..].iter().any(|it| it.contains(output)), "{output}: {blame:#?}");
-    }
+
+    let blame = blame_on(1, &report);
+    assert_eq!(blame.len(), 3, "{blame:#?}");
 }

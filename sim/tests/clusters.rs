@@ -147,7 +147,7 @@ fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     let (scenario, options) =
         (load(&loss_in_dc2()).unwrap(), RunOptions { film: true, ..RunOptions::of_seed(1) });
     let mut outcome = runner::run(&scenario, &options).unwrap();
-    search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
+    search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let Outcome { report, film, .. } = outcome;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
     assert!(
@@ -165,8 +165,8 @@ fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     let film: Value = serde_json::from_str(&story::film_to_json(&film.unwrap(), &metadata)).unwrap();
     assert_eq!((&film["clusters"], film["nodes"].as_array().unwrap().len()), (&json!(["dc1", "dc2"]), 6));
     let facts = film["facts"].as_array().unwrap();
-    let fenced = facts.iter().find(|fact| fact["kind"] == "fenced").unwrap();
-    assert_eq!(facts[fenced["cause"].as_u64().unwrap() as usize]["who"], "dc2-broker-1");
+    let cause = &facts[film["losses"][0]["causes"][0].as_u64().unwrap() as usize];
+    assert!(cause["text"].as_str().unwrap().contains("dc2-broker-1"), "{cause}");
     let changed = facts.iter().rfind(|fact| fact["kind"] == "partition").unwrap();
     assert_eq!(film["partitions"][changed["partition"].as_u64().unwrap() as usize]["topic"], "dc2/orders");
 }

@@ -89,7 +89,7 @@ fn a_tool_that_exits_with_its_late_message_has_recovered() {
         let [outage] = &report.outages[..] else { panic!("{tool}: {:#?}", report.outages) };
         assert_eq!((outage.kind, outage.messages, outage.ended), (OutageKind::Stalled, 1, true), "{tool}");
         assert!((1.09..1.13).contains(&outage.seconds()), "{tool}: {outage:#?}");
-        assert_eq!(outage.causes().last().unwrap().text, "pause broker-2", "{tool}");
+        assert_eq!(outage.causes().last().unwrap().text, "broker-2 is paused", "{tool}");
     }
 }
 

@@ -101,21 +101,18 @@ fn a_film_has_all_findings_and_outages_of_the_report() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
+fn an_outage_ends_with_an_acknowledgement_and_the_replicas_have_their_states() {
     let (report, film) = filmed("kill-broker-1", 7);
-    let mut fact = facts(&film, "acknowledged").next().expect("the film has an acknowledgement");
+    let fact = facts(&film, "acknowledged").next().expect("the film has an acknowledgement");
     let outage = report.outages.iter().find(|outage| outage.group.is_none()).expect("the producer waits");
     assert_eq!(fact["count"].as_u64(), Some(outage.messages), "{fact}");
-    let mut chain = vec![fact["kind"].as_str().unwrap()];
-    while let Some(cause) = fact["cause"].as_u64() {
-        let next = &film["facts"][cause as usize];
-        assert!(next["at"].as_i64() <= fact["at"].as_i64(), "{next} is later than {fact}");
-        fact = next;
-        chain.push(fact["kind"].as_str().unwrap());
-        assert!(chain.len() < 20, "the causes form a cycle: {chain:?}");
-    }
-    assert_eq!(chain, ["acknowledged", "partition", "fenced", "process", "step"]);
-    assert_eq!(fact["verb"], "kill");
+
+    let states = film["replica_states"][0]["1"].as_array().unwrap();
+    let words = |state: &Value| format!("{}, {}", state[1].as_str().unwrap(), state[2].as_str().unwrap());
+    assert_eq!(
+        Vec::from_iter(states.iter().map(words)),
+        ["running, leader", "dead, leader", "dead, out", "running, out", "running, in sync"]
+    );
 }
 
 #[test]
@@ -129,8 +126,7 @@ fn lost_messages_are_those_that_were_truncated() {
     let cut = facts(&film, "truncated").next().unwrap();
     let range = cut["from"].as_i64().unwrap()..cut["to"].as_i64().unwrap();
     assert!(lost.iter().all(|offset| (range.end..range.start).contains(offset)), "{lost:?}");
-    let violation = facts(&film, "violation").last().unwrap();
-    assert_eq!(film["facts"][violation["cause"].as_u64().unwrap() as usize]["kind"], "truncated");
+    assert_eq!(film["losses"][0]["unclean"], true);
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn kinds(outage: &OutageReport) -> Vec<&str> {
 fn a_group_that_starts_late_skips_the_earlier_records() {
     let steps = json!([{ "start": "shop" }, { "wait": "5s" }, { "start": "billing" }, { "wait": "5s" }]);
     let [found] = &resets(json!({ "start": "later" }), steps)[..] else { panic!("expected one reset") };
-    assert_eq!((found.failed, kinds(found)), (40, vec!["first_position", "late_reader", "step"]));
+    assert_eq!((found.failed, kinds(found)), (40, vec!["first_position"]));
     assert!(found.remedy().unwrap().text.contains("auto.offset.reset=earliest"));
 
     assert_eq!(resets(json!({}), json!([{ "start": "shop" }, { "wait": "5s" }])), []);
@@ -45,7 +45,7 @@ fn the_first_records_of_an_added_partition_are_skipped() {
     let steps = json!([{ "wait": "5s" }, { "command": alter }, { "start": "shop" }, { "wait": "15s" }]);
     let found = resets(json!({ "config": { "metadata.max.age.ms": 15000 } }), steps);
     assert_eq!(found[0].partitions, ["orders-1"]);
-    assert!(found[0].causes().last().unwrap().text.contains("--alter"), "{found:?}");
+    assert!(found[0].causes_with_step().last().unwrap().text.contains("--alter"), "{found:?}");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn records_with_old_timestamps_are_deleted_before_they_are_read() {
     let steps =
         json!([clock, { "start": "shop" }, { "wait": "7s" }, { "start": "billing" }, { "wait": "5s" }]);
     let found = resets(json!({ "start": "later", "config": { "auto.offset.reset": "earliest" } }), steps);
-    let expected = vec!["first_position", "retention", "old_timestamps", "wrong_clock", "step"];
+    let expected = vec!["first_position", "retention", "old_timestamps", "wrong_clock"];
     assert_eq!((found[0].failed, kinds(&found[0])), (40, expected));
     assert!(found[0].remedy().unwrap().text.contains("LogAppendTime"));
 }

@@ -5,7 +5,7 @@ use account::{InvariantOutcome, RunReport, Side, Verdict};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
-use crate::outages::load;
+use crate::outages::{load, step_at_onset};
 
 fn run(changes: Value) -> RunReport {
     runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
@@ -20,7 +20,7 @@ fn broken(report: &RunReport, index: usize) -> (f64, f64) {
 }
 
 #[test]
-fn a_broken_invariant_has_its_value_and_its_cause_and_the_run_goes_on() {
+fn a_broken_invariant_has_its_value_and_its_wait_and_the_run_goes_on() {
     let report = run(json!({
         "invariants": [
             { "name": "two copies", "always": { "topic": "orders", "isr_size": { "at_least": 2 } } },
@@ -35,7 +35,7 @@ fn a_broken_invariant_has_its_value_and_its_cause_and_the_run_goes_on() {
         panic!()
     };
     assert_eq!(found, "orders-0: ISR [1]");
-    assert_eq!(causes.last().unwrap().step.as_ref().unwrap().index, 1);
+    assert_eq!(step_at_onset(&report, causes), ["kill broker-2"]);
     assert_eq!(report.invariants[2].outcome, InvariantOutcome::Reached { at_seconds: *at_seconds });
 
     let closest: Vec<_> = report.invariants[1].closest.iter().map(|it| (it.side, it.value)).collect();

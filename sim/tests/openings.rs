@@ -95,5 +95,4 @@ fn a_duplicate_opens_when_it_is_written() {
     let steps = json!([{ "wait": "2s" }, { "intercept": intercept }, { "wait": "20s" }]);
     let story = story_of(steps, json!({ "client": "to-weak", "duplicated": 0 }), None);
     assert_opens(&story, "isr:weak-0", 2.0..4.0, "A message is in weak-0 twice.");
-    assert!(story.answer().unwrap().because[1].starts_with("intercept"));
 }

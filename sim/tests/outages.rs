@@ -1,4 +1,4 @@
-//! Outages: each kind is found, its causes end at the right step or setting, and remedies are tried.
+//! Outages: each kind is found, its wait leads to the right state or setting, and remedies are tried.
 
 use account::{OutageKind, OutageReport, RunReport, Verdict};
 use scenario::Scenario;
@@ -54,18 +54,27 @@ fn billing(consumer: Value) -> Value {
     json!({ "billing": { "consumer": keys } })
 }
 
-/// Returns the longest outage of a kind, whose chain must have these kinds of causes and end with `root`.
+/// Returns the texts of the steps at whose time the last condition of a wait began.
+pub fn step_at_onset<'a>(report: &'a RunReport, wait: &[account::Cause]) -> Vec<&'a str> {
+    let onset = wait.iter().rev().find_map(|link| link.onsets.first());
+    let is_then = |at: f64| onset.is_some_and(|onset| (at - onset).abs() < 1e-6);
+    let steps =
+        report.timeline.iter().filter(|entry| entry.tone == account::Tone::Step && is_then(entry.at_seconds));
+    steps.map(|entry| entry.text.as_str()).collect()
+}
+
+/// Returns the longest outage of a kind whose wait has these kinds of conditions. `root` must be in the last of them, or in
+/// a step at its onset.
 #[track_caller]
 fn outage<'a>(report: &'a RunReport, kind: OutageKind, kinds: &[&str], root: &str) -> &'a OutageReport {
     let text = reports::terminal::render_outages(&report.outages);
     let matches = |outage: &&OutageReport| {
-        let last = outage
-            .causes()
-            .last()
-            .map(|cause| cause.setting.as_ref().map_or(cause.text.clone(), ToString::to_string));
+        let wait = outage.causes();
+        let has_root = wait.last().is_some_and(|last| account::outage::describe(last).contains(root))
+            || step_at_onset(report, wait).iter().any(|step| step.contains(root));
         outage.kind == kind
-            && outage.causes().iter().map(|cause| cause.kind.name()).eq(kinds.iter().copied())
-            && last.is_some_and(|last| last.contains(root))
+            && wait.iter().map(|cause| cause.kind.name()).eq(kinds.iter().copied())
+            && has_root
     };
     let found = report.outages.iter().filter(matches).max_by(|a, b| a.seconds().total_cmp(&b.seconds()));
     found.unwrap_or_else(|| panic!("no {kind:?} outage with {kinds:?} and {root} in{text}"))
@@ -141,7 +150,7 @@ fn an_offsets_topic_that_exists_needs_a_reassignment() {
 fn a_killed_leader_stalls_its_producer_for_the_session_and_stop_is_the_remedy() {
     let scenario = load(json!({ "steps": [{ "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }] }));
     let report = investigated(&scenario, Effort::Brief);
-    let found = outage(&report, OutageKind::Stalled, &["leader_session", "down", "step"], "kill broker-1");
+    let found = outage(&report, OutageKind::Stalled, &["leader_session", "down"], "kill broker-1");
     let slowest = report.clients["shop"].latency_ms.unwrap()[2] / 1e3;
     assert!((found.seconds() - slowest).abs() < 0.05 && found.ended, "{found:?}, {slowest}");
     // The messages of the last second are not late.
@@ -158,7 +167,7 @@ fn an_unrelated_step_is_not_blamed() {
     let steps = json!([{ "wait": "1s" }, { "stop": "broker-2" }, { "kill": "broker-3" }, { "wait": "8s" }]);
     let report =
         run(json!({ "cluster": { "brokers": 3 }, "topics": topics, "clients": clients, "steps": steps }));
-    let found = outage(&report, OutageKind::Refused, &["below_min_isr", "down", "step"], "stop broker-2");
+    let found = outage(&report, OutageKind::Refused, &["below_min_isr", "down"], "stop broker-2");
     let shop = &report.clients["shop"];
     assert_eq!((found.error.as_deref(), found.ended), (Some("NOT_ENOUGH_REPLICAS"), false));
     assert_eq!(found.failed, shop.failed + shop.indefinite);
@@ -179,10 +188,12 @@ fn the_wait_after_a_long_cut_is_not_blamed_on_a_later_fault() {
         let steps =
             [cut, later, json!([{ "wait": "20s" }])].map(|it| it.as_array().unwrap().clone()).concat();
         let topics = json!([{ "name": "orders", "assignment": [replicas] }]);
-        let report = run(json!({ "cluster": { "controllers": 3 }, "topics": topics, "steps": steps }));
+        let scenario = load(json!({ "cluster": { "controllers": 3 }, "topics": topics, "steps": steps }));
+        let report = investigated(&scenario, Effort::Budgeted);
         let phases = &report.outages[0].phases;
         assert!(phases.iter().any(|it| it.from_seconds >= 16.0), "{phases:#?}");
-        assert!(phases.iter().all(|it| it.causes.last().unwrap().text.starts_with("cut ")), "{phases:#?}");
+        let faults = &report.outages[0].proof.as_ref().unwrap().faults;
+        assert!(faults.len() == 1 && faults[0].text.starts_with("cut "), "{faults:#?}");
     }
 }
 
@@ -193,72 +204,23 @@ fn waits_of_producers_end_at_their_fault() {
     for (faults, kinds, root) in [
         (
             json!([{ "kill": "controller-101" }, { "kill": "broker-1" }]),
-            &["leader_not_replaced", "no_quorum", "down", "step"][..],
+            &["leader_not_replaced", "no_quorum", "down"][..],
             "kill controller-101",
         ),
-        (json!([{ "pause": "broker-2" }]), &["follower_session", "paused", "step"], "pause broker-2"),
-        (
-            json!([{ "cut": { "between": ["broker-1", "broker-2"] } }]),
-            &["follower_lag", "cut", "step"],
-            "cut",
-        ),
-        (json!([{ "cut": { "between": ["shop", "broker-1"] } }]), &["no_response", "cut", "step"], "cut"),
+        (json!([{ "pause": "broker-2" }]), &["follower_session", "paused"], "pause broker-2"),
+        (json!([{ "cut": { "between": ["broker-1", "broker-2"] } }]), &["follower_lag", "cut"], "cut"),
+        (json!([{ "cut": { "between": ["shop", "broker-1"] } }]), &["no_response", "cut"], "cut"),
         (
             json!([{ "disk": { "node": "broker-1", "fault": "slow", "stall": "2s" } }]),
-            &["leader_disk", "slow_disk", "step"],
+            &["leader_disk", "slow_disk"],
             "disk slow",
         ),
-        (json!([{ "command": quota }]), &["quota", "step"], "producer_byte_rate"),
+        (json!([{ "command": quota }]), &["quota"], "producer_byte_rate"),
     ] {
         let steps = [&[json!({ "wait": "1s" })], &faults.as_array().unwrap()[..], &[json!({ "wait": "6s" })]]
             .concat();
         let report = run(json!({ "steps": steps, "limit": "8s" }));
         outage(&report, OutageKind::Stalled, kinds, root);
-    }
-}
-
-#[test]
-fn the_lag_time_is_no_cause_if_too_few_replicas_would_remain() {
-    let both = json!(["broker-2", "broker-3"]);
-    for (followers, min_isr, is_named) in [(&both, 1, true), (&both, 2, false), (&json!("broker-3"), 2, true)]
-    {
-        let topic = json!({ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": min_isr } });
-        let cut = json!({ "between": ["broker-1", followers] });
-        let report = run(json!({
-            "cluster": { "brokers": 3, "config": { "replica.lag.time.max.ms": 10_000 } },
-            "topics": [topic],
-            "steps": [{ "wait": "1s" }, { "cut": cut }, { "wait": "6s" }, { "heal": "everything" }, { "wait": "5s" }],
-        }));
-
-        let stall = outage(&report, OutageKind::Stalled, &["follower_lag", "cut", "step"], "cut");
-        assert_eq!(stall.causes()[0].setting.is_some(), is_named, "{stall:#?}");
-    }
-}
-
-#[test]
-fn an_unclean_election_is_named_only_if_it_would_help() {
-    for (acks, min_isr, helps_producer) in [("all", 1, true), ("all", 2, false), ("1", 2, true)] {
-        let topic = json!({ "name": "orders", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": min_isr } });
-        let reader = json!({ "partitions": ["orders-0"], "from": "beginning" });
-        let report = run(json!({
-            "cluster": { "brokers": 3 },
-            "topics": [topic],
-            "clients": { "shop": { "producer": { "config": { "acks": acks } } }, "backlog": { "consumer": reader } },
-            "steps": [
-                { "wait": "1s" }, { "pause": "backlog" }, { "wait": "2s" },
-                { "stop": "broker-3" }, { "wait": "1s" }, { "stop": "broker-2" }, { "stop": "broker-1" },
-                { "start": "broker-3" }, { "resume": "backlog" }, { "wait": "15s" },
-            ],
-            "limit": "25s",
-        }));
-
-        let is_named = |client: &str| {
-            let cause = &report.outages.iter().rfind(|it| it.client == client).unwrap().causes()[0];
-            assert!(cause.text.ends_with("the other replicas may lack committed records"), "{cause:#?}");
-            cause.setting.is_some()
-        };
-        assert_eq!(is_named("shop"), helps_producer, "{acks}, {min_isr}");
-        assert!(is_named("backlog"), "{acks}, {min_isr}");
     }
 }
 
@@ -279,7 +241,7 @@ fn refusals_end_at_their_setting() {
     let report = run(json!({ "topics": topic(json!({ "cleanup.policy": "compact" })), "steps": steps }));
     outage(&report, OutageKind::Refused, &["no_key"], "cleanup.policy=compact");
     let report = run(json!({ "steps": [{ "clock": { "node": "shop", "step": "2h" } }, { "wait": "2s" }] }));
-    outage(&report, OutageKind::Refused, &["invalid_timestamp", "wrong_clock", "step"], "clock of shop");
+    outage(&report, OutageKind::Refused, &["invalid_timestamp", "wrong_clock"], "clock of shop");
 }
 
 #[test]
@@ -288,7 +250,7 @@ fn a_group_waits_for_the_session_of_a_killed_member() {
     let report = run(
         json!({ "clients": clients, "steps": [{ "wait": "8s" }, { "kill": "billing.1" }, { "wait": "15s" }] }),
     );
-    let found = outage(&report, OutageKind::Stalled, &["member_session", "down", "step"], "kill billing.1");
+    let found = outage(&report, OutageKind::Stalled, &["member_session", "down"], "kill billing.1");
     assert!(found.group.as_deref() == Some("billing") && (5.0..12.0).contains(&found.seconds()), "{found:?}");
 }
 
@@ -329,12 +291,12 @@ fn a_fetch_that_a_power_loss_has_swallowed_is_not_blamed_on_an_ample_bandwidth()
         "steps": [{ "wait": "2s" }, { "power_off": "broker-1" }, { "wait": "1s" }, { "start": "broker-1" }, { "wait": "16s" }],
         "limit": "20s",
     }));
-    let kinds = ["stale_client", "no_response", "half_open", "was_down", "step"];
+    let kinds = ["stale_client", "no_response", "half_open"];
     outage(&report, OutageKind::Stalled, &kinds, "power off broker-1");
 }
 
 #[test]
-fn a_deleted_topic_is_blamed_on_its_own_command() {
+fn commits_wait_for_a_deleted_topic() {
     let topics =
         json!([{ "name": "orders", "assignment": [[1, 2]] }, { "name": "a", "assignment": [[1, 2]] }]);
     let delete = |topic| json!({ "command": format!("{TOPICS} --delete --topic {topic}") });
@@ -344,8 +306,8 @@ fn a_deleted_topic_is_blamed_on_its_own_command() {
     let mut clients = billing(json!({ "topics": ["a"] }));
     clients["shop"] = json!({ "producer": { "topic": "a" } });
     let report = run(json!({ "topics": topics, "clients": clients, "steps": steps, "limit": "16s" }));
-    let found = outage(&report, OutageKind::Uncommitted, &["no_topic", "step"], "--topic a");
-    let stall = outage(&report, OutageKind::Stalled, &["paused", "step"], "pause billing");
+    let found = outage(&report, OutageKind::Uncommitted, &["no_topic"], "topic a was deleted");
+    let stall = outage(&report, OutageKind::Stalled, &["paused"], "pause billing");
     assert!(stall.ended && stall.seconds() < 2.1, "deleted messages wait no longer: {stall:?}");
     assert_eq!(found.group.as_deref(), Some("billing"));
 }
@@ -358,7 +320,7 @@ fn a_topic_that_a_client_has_created_again_lacks_partitions() {
         "steps": [{ "wait": "8s" }, { "command": format!("{TOPICS} --delete --topic orders") }, { "wait": "8s" }],
         "limit": "17s",
     }));
-    let found = outage(&report, OutageKind::Uncommitted, &["no_partition", "recreated", "step"], "--delete");
+    let found = outage(&report, OutageKind::Uncommitted, &["no_partition", "recreated"], "created again");
     assert_eq!(found.causes()[1].setting, Some(account::Setting::new("auto.create.topics.enable", "true")));
 }
 
@@ -368,7 +330,7 @@ fn a_rebalance_waits_for_a_member_that_was_killed_while_it_joined() {
     let steps =
         json!([{ "wait": "1500ms" }, { "kill": "billing" }, { "start": "billing" }, { "wait": "14s" }]);
     let report = run(json!({ "clients": clients, "steps": steps }));
-    outage(&report, OutageKind::Stalled, &["member_session", "was_down", "step"], "kill billing");
+    outage(&report, OutageKind::Stalled, &["member_session", "abandoned_member"], "kill billing");
 }
 
 #[test]
@@ -380,7 +342,7 @@ fn a_group_waits_for_a_tool_that_has_exited_without_leaving() {
         { "wait": "7s" },
     ]);
     let report = run(json!({ "steps": steps, "limit": "14s" }));
-    outage(&report, OutageKind::Stalled, &["member_session", "exited", "step"], "--max-messages 3");
+    outage(&report, OutageKind::Stalled, &["member_session", "exited"], "has finished");
 }
 
 #[test]
@@ -391,7 +353,7 @@ fn a_clock_that_is_set_back_postpones_the_next_assignment() {
     ]);
     let clients = billing(json!({ "config": { "group.protocol": "consumer" } }));
     let report = run(json!({ "clients": clients, "steps": steps, "limit": "10s" }));
-    outage(&report, OutageKind::Stalled, &["assignment_interval", "wrong_clock", "step"], "clock of broker-");
+    outage(&report, OutageKind::Stalled, &["assignment_interval", "wrong_clock"], "clock of broker-");
 }
 
 #[test]
@@ -402,7 +364,7 @@ fn a_consumer_that_is_busy_with_other_partitions_is_not_too_slow() {
         "clients": { "shop": { "producer": { "rate": "20/s", "keys": 20 } }, "reader": { "consumer": reader } },
         "steps": [{ "wait": "2s" }, { "cut": { "between": ["reader", "broker-2"] } }, { "wait": "8s" }], "limit": "11s",
     }));
-    outage(&report, OutageKind::Stalled, &["no_response", "cut", "step"], "cut reader");
+    outage(&report, OutageKind::Stalled, &["no_response", "cut"], "cut reader");
 }
 
 #[test]
@@ -423,7 +385,7 @@ fn a_call_that_times_out_has_the_cause_of_its_wait() {
     changes["cluster"]["config"]["transaction.state.log.replication.factor"] = json!(1);
     changes["cluster"]["config"]["offsets.topic.replication.factor"] = json!(1);
     changes["topics"][1]["assignment"] = json!([[3]]);
-    let kinds = ["crashed", "transaction_call", "only_replica", "down", "step"];
+    let kinds = ["crashed", "transaction_call", "only_replica", "down"];
     outage(&run(changes), OutageKind::Crashed, &kinds, "kill broker-3");
 }
 
@@ -446,7 +408,7 @@ fn a_client_is_shut_out_by_a_missing_login_or_by_the_first_acl() {
         } },
         "steps": [{ "wait": "1s" }, { "command": acl }, { "wait": "2s" }], "limit": "4s",
     }));
-    outage(&report, OutageKind::Refused, &["denied", "first_acl", "step"], "User:alice");
+    outage(&report, OutageKind::Refused, &["denied", "first_acl"], "allow.everyone.if.no.acl.found=true");
 }
 
 #[test]
@@ -460,7 +422,7 @@ fn a_write_waits_for_the_verification_by_a_former_coordinator() {
         { "name": "orders", "assignment": [[1, 2]] }, { "name": "a", "assignment": [[1, 2]] },
         { "name": "__transaction_state", "assignment": [[3, 1]] }, { "name": "__consumer_offsets", "assignment": [[2, 1]] },
     ]);
-    outage(&run(changes), OutageKind::Stalled, &["unverified", "paused", "step"], "pause broker-3");
+    outage(&run(changes), OutageKind::Stalled, &["transaction_call", "no_response"], "request.timeout.ms");
 }
 
 #[test]
@@ -485,7 +447,7 @@ fn a_paused_member_ends_because_its_group_has_become_a_classic_one() {
     let steps = json!([{ "wait": "7s" }, { "pause": "billing" }, { "wait": "4s" }, { "resume": "billing" }, { "wait": "1s" }]);
     let report =
         run(json!({ "cluster": { "config": timeouts }, "clients": clients, "steps": steps, "limit": "13s" }));
-    outage(&report, OutageKind::Crashed, &["crashed", "member_left", "was_paused", "step"], "pause billing");
+    outage(&report, OutageKind::Crashed, &["crashed", "member_left"], "billing is out of the group");
 }
 
 #[test]
@@ -497,7 +459,7 @@ fn a_member_keeps_its_partitions_while_it_commits_for_a_deleted_one() {
     let steps =
         json!([{ "wait": "7s" }, { "command": format!("{TOPICS} --delete --topic a") }, { "wait": "7s" }]);
     let report = run(json!({ "topics": topics, "clients": clients, "steps": steps, "limit": "15s" }));
-    outage(&report, OutageKind::Stalled, &["revocation_commit", "no_topic", "step"], "--topic a");
+    outage(&report, OutageKind::Stalled, &["revocation_commit", "no_topic"], "topic a was deleted");
 }
 
 #[test]
@@ -519,14 +481,11 @@ fn a_changed_password_and_a_denied_follower_stall_a_producer() {
         "kafka-configs --bootstrap-server broker-1:9092 --alter --user alice --add-config SCRAM-SHA-256=[password=b]",
     );
     let causes = report.outages[0].causes();
-    assert!(
-        causes.iter().rev().map(|cause| cause.kind.name()).take(2).eq(["step", "authentication"]),
-        "{causes:?}"
-    );
+    assert!(causes.last().unwrap().kind.name() == "authentication", "{causes:?}");
     let report = stall(
         "kafka-acls --bootstrap-server broker-1:9092 --remove --force --allow-principal User:broker --operation ClusterAction --cluster",
     );
-    outage(&report, OutageKind::Stalled, &["follower_lag", "denied", "step"], "ClusterAction");
+    outage(&report, OutageKind::Stalled, &["follower_lag", "denied"], "ClusterAction");
 }
 
 #[test]
@@ -540,7 +499,7 @@ fn a_repeated_tool_cannot_commit_below_the_minimum_isr() {
         "steps": [{ "wait": "700ms" }, { "stop": "broker-2" }, { "wait": "20s" }],
     }));
     let uncommitted = report.outages.iter().find(|outage| outage.kind == OutageKind::Uncommitted).unwrap();
-    assert_eq!(uncommitted.causes().last().unwrap().text, "stop broker-2");
+    assert_eq!(uncommitted.causes().last().unwrap().text, "broker-2 is down");
 }
 
 #[test]
@@ -576,8 +535,8 @@ fn failed_messages_get_the_cause_of_their_own_error() {
         { "command": "kafka-configs --bootstrap-server broker-1:9092 --alter --topic orders --add-config cleanup.policy=compact" },
         { "wait": "12s" },
     ] }));
-    let found = outage(&report, OutageKind::Refused, &["no_key", "step"], "cleanup.policy=compact");
-    assert_eq!(found.failed_of_main_phase(), report.clients["shop"].failed);
+    let found = outage(&report, OutageKind::Refused, &["no_key"], "cleanup.policy=compact");
+    assert_eq!(found.failed, report.clients["shop"].failed);
     assert_eq!((found.phases[0].causes[0].kind.name(), found.phases[0].refused), ("intercepted", 0));
 }
 
@@ -643,7 +602,7 @@ fn a_producer_that_is_too_fast_is_not_blamed_on_its_stop() {
 }
 
 #[test]
-fn without_a_rule_an_outage_has_the_last_request() {
+fn an_unknown_wait_has_the_last_request() {
     let report = run(json!({
         "cluster": { "config": { "socket.request.max.bytes": 2000 } },
         "clients": { "shop": { "producer": { "size": 5000, "config": { "retries": 0, "enable.idempotence": false } } } },
@@ -653,6 +612,6 @@ fn without_a_rule_an_outage_has_the_last_request() {
         &report,
         OutageKind::Refused,
         &["unknown"],
-        "its Produce request to broker-1 ended without a response at 0.",
+        "the last Produce request of shop to broker-1 ended without a response at ",
     );
 }

@@ -185,15 +185,15 @@ fn an_unmet_expectation_gets_its_fault_or_none() {
 }
 
 #[test]
-fn experiments_overrule_a_chain_that_blames_the_wrong_step() {
+fn a_misleading_onset_only_changes_the_order_of_experiments() {
     let steps = json!([{ "kill": "broker-3" }, { "wait": "2s" }, { "kill": "broker-1" }, { "wait": "12s" }]);
     let scenario = load(json!({ "cluster": { "brokers": 3 }, "steps": steps }));
     let mut outcome = run(&scenario);
     for phase in outcome.report.outages.iter_mut().flat_map(|outage| &mut outage.phases) {
-        *phase.causes.last_mut().unwrap() = outcome.steps.steps[0].cause.clone();
+        phase.causes.last_mut().unwrap().onsets = vec![0.0];
     }
     search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
-    let chain = account::outage::because(outcome.report.outages.last().unwrap().causes());
+    let chain = account::outage::because(&outcome.report.outages.last().unwrap().causes_with_step());
     assert!(chain.ends_with(", because of step 2 at 2.0 s: kill broker-1"), "{chain}");
 }
 
@@ -484,7 +484,7 @@ fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condit
     let text = sentence(&worst.proof);
     let (lead, condition) = text.split_once("also needs").expect(&text);
     assert!(lead.contains("without step 4 at") && condition.starts_with(" step 2 at"), "{text}");
-    assert_eq!(worst.root().unwrap().step.as_ref().unwrap().index, 4);
+    assert_eq!(worst.causes_with_step().pop().unwrap().step.as_ref().unwrap().index, 4);
 }
 
 #[test]
@@ -500,7 +500,7 @@ fn wipes_that_replace_each_other_are_named_beside_the_power_loss() {
     let (wipes, earlier) = text.split_once("also needs").expect(&text);
     assert!(!wipes.contains("start ") && earlier.contains("It begins only with step 6 at"), "{text}");
     assert!(wipes.contains("wipe controller-") && earlier.contains("power off"), "{text}");
-    assert!(worst.root().unwrap().text.starts_with("wipe "));
+    assert!(worst.causes_with_step().pop().unwrap().text.starts_with("wipe "));
 }
 
 #[test]
@@ -600,7 +600,7 @@ fn a_command_is_a_suspect_by_its_requests_and_not_by_its_spelling() {
     let proof = report.proof.as_ref().unwrap();
     assert_eq!(Vec::from_iter(proof.steps.values().map(|step| &step.name)), ["3"]);
     assert_eq!(proof.faults.len(), 1);
-    assert_eq!(report.outages[0].causes().last().unwrap().step.as_ref().unwrap().index, 3);
+    assert_eq!(report.outages[0].causes_with_step().pop().unwrap().step.unwrap().index, 3);
 }
 
 /// Returns a scenario in which a failover of 9 s breaks a bound on the producer's outages.
@@ -731,16 +731,6 @@ fn a_sentence_claims_no_more_than_its_experiments() {
         told(&[gone(&[2]), race, gone(&[0]), stays(&[1])]).unwrap(),
         "without a. Not a cause, and needed only for the exact timing of this run: c"
     );
-}
-
-/// Returns the proof of one experiment that has prevented a symptom by leaving out this fault, or that of no fault.
-pub fn proof_of(fault: Option<Cause>) -> Proof {
-    let mut proof = Proof::default();
-    if let Some(cause) = fault {
-        proof.steps.insert(0, ProofStep { name: "0".to_owned(), cause, kind: ProofStepKind::Fault });
-        proof.experiments.push(experiment(&[0], Seen::Gone));
-    }
-    proof.concluded().unwrap()
 }
 
 fn experiment(without: &[usize], seen: Seen) -> ExperimentReport {

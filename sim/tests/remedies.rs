@@ -149,3 +149,29 @@ fn a_reset_that_happens_anyway_does_not_count_against_the_remedy_for_a_wait() {
     let wait = report.outages.iter().find(|outage| outage.kind == OutageKind::Stalled).unwrap();
     assert!(wait.remedy().is_some_and(|it| it.text.contains("rebalance.delay.ms=0")), "{:?}", wait.tried);
 }
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_timer_that_has_only_run_beside_the_wait_is_no_fix() {
+    let cut = json!({ "between": ["broker-1", "rest"] });
+    let min_isr_2 =
+        json!([{ "name": "orders", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } }]);
+    for (changes, timer) in [
+        // The outage lasts until the repair anyway.
+        (
+            json!({ "topics": min_isr_2, "steps": [
+                { "wait": "2s" }, { "kill": "broker-2" }, { "wait": "13s" }, { "start": "broker-2" }, { "wait": "5s" },
+            ] }),
+            "broker.session.timeout.ms",
+        ),
+        // A retry would go to the same leader.
+        (
+            json!({ "steps": [{ "wait": "2s" }, { "cut": cut }, { "wait": "5s" }, { "heal": cut }, { "wait": "5s" }] }),
+            "request.timeout.ms",
+        ),
+    ] {
+        let outage = tried_on(&load(changes));
+        assert!(outage.tried[0].text.contains(timer), "{:?}", outage.tried);
+        assert_eq!(outage.tried[0].helps, Some(false), "{timer}");
+    }
+}

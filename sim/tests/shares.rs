@@ -50,10 +50,10 @@ fn a_rebalance_waits_for_a_heartbeat_and_not_for_a_short_poll() {
         Some(account::Setting::new("heartbeat.interval.ms", "9000")),
         "{stall:#?}"
     );
-    assert!(
-        stall.phases.iter().flat_map(|it| &it.causes).all(|it| it.kind.name() != "processing"),
-        "{stall:#?}"
-    );
+    // The backlog is processed after the rebalance.
+    let is_processing =
+        |phase: &&account::OutagePhase| phase.causes.iter().any(|it| it.kind.name() == "processing");
+    assert!(stall.phases.iter().filter(is_processing).all(|it| it.from_seconds > 24.0), "{stall:#?}");
 
     assert_eq!(run(deployment(200), 1).outages, []);
 }
@@ -66,7 +66,7 @@ fn a_short_delay_does_not_explain_the_failover_after_it() {
     let report = run(json!({ "steps": steps }), 1);
 
     let stall = longest(&report, OutageKind::Stalled).unwrap();
-    assert_eq!(kinds(stall), ["leader_session", "down", "step"]);
+    assert_eq!(kinds(stall), ["leader_session", "down"]);
     assert_eq!(stall.error, None, "one lost connection does not account for nine seconds");
 }
 
@@ -115,10 +115,11 @@ fn messages_that_expire_without_a_leader_do_not_get_the_error_of_another_partiti
 }
 
 #[test]
-fn a_chain_that_explains_less_than_half_of_an_outage_says_so() {
+fn a_chain_that_is_only_a_part_of_an_outage_says_so() {
     let phase = |setting: &str, total_seconds| account::OutagePhase {
         total_seconds,
         causes: vec![account::Cause {
+            kind: account::CauseKind::Backoff,
             text: "it waits".into(),
             setting: Some(account::Setting::new(setting, 1)),
             ..Default::default()
@@ -129,7 +130,7 @@ fn a_chain_that_explains_less_than_half_of_an_outage_says_so() {
 
     let text = render(vec![phase("a", 4.0), phase("b", 3.0), phase("c", 3.0)]);
     assert!(text.contains("what:  For 4.0 s of it, it waits (a=1)"), "{text}");
-    let text = render(vec![phase("a", 7.0), phase("b", 3.0)]);
+    let text = render(vec![phase("a", 9.0), phase("b", 1.0)]);
     assert!(text.contains("what:  it waits (a=1)"), "{text}");
 }
 
@@ -174,7 +175,7 @@ fn brokers_that_halt_because_the_controllers_have_lost_their_disks_are_in_the_ch
         1,
     );
     let outage = account::outage::grouped(&report.outages)[0][0];
-    assert!(kinds(outage).ends_with(&["halted", "metadata_lost", "new_disk", "step"]), "{outage:#?}");
+    assert!(kinds(outage).ends_with(&["halted", "metadata_lost",]), "{outage:#?}");
 }
 
 /// Returns the sentences under the headline of the first partition at the end of a run with three replicas.

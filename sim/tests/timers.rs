@@ -1,7 +1,6 @@
-//! A cause names the timer that has decided the wait, and the film blames the same fault as the report.
+//! A wait names the timer that runs, and of two the one that matters.
 
 use account::{CauseKind, OutageReport};
-use history::film::format::Kind;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
@@ -61,15 +60,6 @@ fn a_retry_backoff_above_its_maximum_is_not_what_a_producer_waits_for() {
 }
 
 #[test]
-fn a_timer_that_was_far_from_expiring_is_not_named() {
-    let outage = longest_outage(json!({
-        "steps": [{ "wait": "2s" }, { "pause": "broker-2" }, { "wait": "2s" }, { "resume": "broker-2" }, { "wait": "2s" }],
-    }));
-    assert_eq!(outage.causes()[0].kind, CauseKind::FollowerSession);
-    assert_eq!(settings(&outage), [""; 0]);
-}
-
-#[test]
 fn a_leader_without_a_successor_is_not_said_to_get_one() {
     let outage = longest_outage(json!({
         "steps": [{ "stop": "broker-2" }, { "wait": "3s" }, { "kill": "broker-1" }, { "wait": "4s" }, { "kill": "shop" }],
@@ -88,62 +78,4 @@ fn a_lost_join_group_request_waits_for_the_poll_interval() {
     }));
     assert_eq!(settings(&outage), ["max.poll.interval.ms=100000"]);
     assert!((105.0..112.0).contains(&outage.seconds()), "{outage:#?}");
-}
-
-#[test]
-fn the_film_blames_the_fault_during_the_session_that_has_expired() {
-    let scenario = load(json!({
-        "clients": billing(json!({ "session.timeout.ms": 6000 })),
-        "steps": [{ "wait": "9500ms" }, { "pause": "billing" }, { "wait": "5s" }, { "resume": "billing" }, { "wait": "12s" },
-            { "cut": { "between": ["billing", "brokers"] } }, { "wait": "7s" }, { "kill": "billing" }],
-    }));
-    let options = RunOptions { film: true, ..RunOptions::of_seed(1) };
-    let facts = runner::run(&scenario, &options).unwrap().film.unwrap().facts;
-
-    let departure = facts.iter().rfind(|fact| matches!(fact.kind, Kind::Left { .. })).unwrap();
-    let cause = &facts[departure.cause.unwrap()].kind;
-    assert!(matches!(cause, Kind::Step { verb } if verb == "cut"), "{cause:?}");
-}
-
-#[test]
-fn a_timer_is_not_named_if_the_outage_lasts_until_the_repair_anyway() {
-    let outage = longest_outage(json!({
-        "topics": [{ "name": "orders", "assignment": [[1, 2]], "config": { "min.insync.replicas": 2 } }],
-        "steps": [{ "wait": "2s" }, { "kill": "broker-2" }, { "wait": "13s" }, { "start": "broker-2" }, { "wait": "5s" }],
-    }));
-
-    let causes = outage.phases.iter().flat_map(|phase| &phase.causes);
-    let mut names: Vec<&str> =
-        causes.filter_map(|cause| Some(cause.setting.as_ref()?.name.as_str())).collect();
-    names.dedup();
-    assert_eq!(names, ["min.insync.replicas"]);
-    assert_eq!(outage.causes()[0].kind, CauseKind::BelowMinIsr);
-}
-
-#[test]
-fn a_request_timeout_is_not_named_if_a_retry_would_go_to_the_same_leader() {
-    let outage = longest_outage(json!({
-        "clients": { "shop": { "producer": { "config": { "request.timeout.ms": 8000 } } } },
-        "steps": [
-            { "wait": "2s" }, { "cut": { "between": ["broker-1", "rest"] } },
-            { "wait": "5s" }, { "heal": { "between": ["broker-1", "rest"] } }, { "wait": "5s" },
-        ],
-    }));
-    assert_eq!(outage.causes()[0].kind, CauseKind::NoResponse);
-    assert_eq!(settings(&outage), [""; 0]);
-}
-
-#[test]
-fn a_fault_is_not_named_while_another_one_holds_the_client_up_anyway() {
-    let outage = longest_outage(json!({
-        "steps": [
-            { "wait": "2s" }, { "kill": "broker-1" },
-            { "wait": "500ms" }, { "pause": "shop" }, { "wait": "3s" }, { "resume": "shop" }, { "wait": "10s" },
-        ],
-    }));
-
-    let mut steps: Vec<usize> =
-        outage.phases.iter().filter_map(|it| Some(it.causes.last()?.step.as_ref()?.index)).collect();
-    steps.dedup();
-    assert_eq!(steps, [1]);
 }

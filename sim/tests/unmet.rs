@@ -11,10 +11,10 @@ fn run(changes: Value) -> RunReport {
     runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
 }
 
-/// Returns the kinds of a chain's links, and the index of the step at which it ends.
-fn outline(causes: &[Cause]) -> (Vec<&'static str>, Option<usize>) {
-    let step = causes.last().and_then(|root| root.step.as_ref());
-    (causes.iter().map(|cause| cause.kind.name()).collect(), step.map(|step| step.index))
+/// Returns the kinds of a chain's links, and the second at which its last condition began.
+fn outline(causes: &[Cause]) -> (Vec<&'static str>, Option<f64>) {
+    let onset = causes.last().and_then(|last| last.onsets.first());
+    (causes.iter().map(|cause| cause.kind.name()).collect(), onset.map(|seconds| seconds.round()))
 }
 
 /// In step 1, broker-2 loses the name of its leader. It notices that when it restarts.
@@ -27,7 +27,7 @@ fn without_a_name(rest: Value) -> Value {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_follower_that_cannot_resolve_its_leader_explains_whatever_waits_for_it() {
-    let expected = (vec!["out_of_sync", "unresolved", "step"], Some(1));
+    let expected = (vec!["out_of_sync", "unresolved"], Some(1.0));
     let after_restart =
         |last: Value| without_a_name(json!([{ "stop": "broker-2" }, { "start": "broker-2" }, last]));
 
@@ -40,7 +40,6 @@ fn a_follower_that_cannot_resolve_its_leader_explains_whatever_waits_for_it() {
         let report = run(scenario);
         assert_eq!(report.verdict, Verdict::Expectation);
         assert_eq!(outline(&report.unsettled.causes), expected, "{:?}", report.reason);
-        assert_eq!(report.unsettled.causes[2].step.as_ref().unwrap().at_seconds.round(), 1.0);
     }
 
     let report = run(after_restart(json!({ "wait": "15s" })));
@@ -87,10 +86,7 @@ fn each_kill_restarts_a_log_recovery() {
         { "expect": { "topic": "orders", "isr_size": 2 }, "within": "12s" },
     ])));
 
-    let causes = &report.unsettled.causes;
-    assert_eq!(outline(causes).0, ["out_of_sync", "log_recovery", "recovery_restarted", "step"]);
-    assert!(causes[2].text.ends_with("was ended during it 2 times"), "{causes:#?}");
-    assert_eq!(causes[3].step.as_ref().unwrap().label, "step 3.2 #2");
+    assert_eq!(outline(&report.unsettled.causes), (vec!["out_of_sync", "log_recovery"], Some(37.0)));
 }
 
 #[test]
@@ -100,7 +96,7 @@ fn a_cluster_that_does_not_recover_has_a_cause() {
     let report = run(scenario);
 
     assert_eq!(report.verdict, Verdict::Liveness);
-    assert_eq!(outline(&report.unsettled.causes), (vec!["log_recovery", "step"], Some(1)));
+    assert_eq!(outline(&report.unsettled.causes), (vec!["log_recovery"], Some(3.0)));
 }
 
 #[test]

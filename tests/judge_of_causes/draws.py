@@ -13,6 +13,7 @@ WARM_UP_MS = 8_000
 TAILS_MS = (20_000, 50_000)
 GAPS_MS = (300, 2_000, 6_000, 15_000, 25_000)
 FAULT_LENGTHS_MS = (2_000, 5_000, 12_000, 20_000, 35_000, 50_000)
+OUTAGE_BOUNDS = ("2s", "5s", "15s")
 UNUSUAL_SHARE = 0.25
 UNREPAIRED_SHARE = 0.2
 
@@ -40,21 +41,12 @@ CONSUMER_SETTINGS: list[list[Json]] = [
 
 
 @dataclass(frozen=True)
-class Draw:
-    seed: int
-    scenario: Json
-    # The indexes of the steps that begin a fault, with the decoys.
-    faults: tuple[int, ...]
-    decoys: tuple[int, ...]
-
-
-@dataclass(frozen=True)
 class DrawnFault:
     step: Json
     repair: Json | None = None
 
 
-def draw(seed: int) -> Draw:
+def draw(seed: int) -> Json:
     random = Random(seed)
     cluster = draw_cluster(random)
     clients = draw_clients(random)
@@ -73,13 +65,11 @@ def draw(seed: int) -> Draw:
         steps += [{"wait": f"{at_ms - now_ms}ms"}, step]
         now_ms = at_ms
     steps.append({"wait": f"{random.choice(TAILS_MS)}ms"})
-    # This step does nothing either. Every run leaves it out, and so is an experiment, for which Highwater seeks no proofs.
-    steps.append({"clock": {"node": "broker-1", "default": True}})
 
-    faults = tuple(index for index, step in enumerate(steps) if "note" in step)
-    decoys = tuple(index for index in faults if steps[index]["note"] == "decoy")
-    scenario = {"cluster": cluster, "topics": topics, "clients": clients, "steps": steps, "finally": {"within": "10s"}}
-    return Draw(seed, scenario, faults, decoys)
+    subject = random.choice([{"client": next(iter(clients))}, {"group": "bills"}])
+    bound = subject | {"longest_outage": {"at_most": random.choice(OUTAGE_BOUNDS)}}
+    checks = {"invariants": [{"name": "a short wait", "always": bound}], "finally": {"within": "10s"}}
+    return {"cluster": cluster, "topics": topics, "clients": clients, "steps": steps} | checks
 
 
 def draw_settings(random: Random, table: list[list[Json]]) -> Json:
@@ -147,7 +137,7 @@ def draw_schedule(random: Random, clients: Json) -> list[tuple[int, Json]]:
     for target in targets:
         at_ms += random.randrange(1, 1000) + (random.choice(GAPS_MS) if schedule else 1000)
         fault = draw_client_fault(random, target) if target in clients else draw_node_fault(random, target, names)
-        schedule.append((at_ms, fault.step | {"note": "fault"}))
+        schedule.append((at_ms, fault.step))
         if fault.repair and random.random() >= UNREPAIRED_SHARE:
             schedule.append((at_ms + random.choice(FAULT_LENGTHS_MS), fault.repair))
 
@@ -155,7 +145,7 @@ def draw_schedule(random: Random, clients: Json) -> list[tuple[int, Json]]:
     for _ in range(random.randint(0, 2)):
         decoy = draw_decoy(random, random.choice(targets))
         decoy_ms = random.randrange(1, at_ms + 3000)
-        schedule.append((decoy_ms, decoy.step | {"note": "decoy"}))
+        schedule.append((decoy_ms, decoy.step))
         if decoy.repair:
             schedule.append((decoy_ms + 100, decoy.repair))
     return sorted(schedule, key=lambda entry: entry[0])

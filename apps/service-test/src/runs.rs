@@ -404,7 +404,7 @@ impl Executor {
         if let Some(shared) = &self.live {
             let live::Outcome { report, findings, .. } =
                 live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?;
-            let result = CandidateRun { report, waits: Vec::new(), failure: None, mismatch: None };
+            let result = CandidateRun { report, waits: Vec::new(), failure: None };
             return Ok(Run {
                 diagnoses: findings.iter().map(diagnoses).collect(),
                 ..Run::new(setup, episodes, result, scenario.secrets.clone())

@@ -6,7 +6,7 @@
 import type { FilmDetails } from "./details.ts";
 import type { FilmFinding } from "./findings.ts";
 import type { FilmMechanism } from "./mechanism.ts";
-import type { Outage, Story, TriedChange } from "./story.ts";
+import type { Outage, ReplicaStates, Story, TriedChange } from "./story.ts";
 
 /** A delta-encoded column: each entry is the difference from the previous value. */
 export type Column = readonly number[];
@@ -151,6 +151,8 @@ export interface Film extends FilmDetails, FilmMechanism {
   /** Absent in films written by older versions, as are `story` and the column `producer` of `markers`. */
   readonly transactional?: Readonly<Record<"at" | "process" | "partition" | "first" | "last" | "producer", Column>>;
   readonly story?: Story;
+  /** In the order of `partitions`. */
+  readonly replica_states?: readonly ReplicaStates[];
   /** The result of the experiments on an unmet expectation, or on a cluster that did not recover. */
   readonly proof?: { readonly text: string | null };
   readonly outages?: readonly Outage[];

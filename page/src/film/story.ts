@@ -1,4 +1,4 @@
-/** The key `story` of a film: its sentences, stops and causes, which `sim/story` derives. */
+/** The keys `story` and `replica_states` of a film: its sentences, stops and ribbons, which `sim/story` derives. */
 
 import type { Column } from "./format.ts";
 
@@ -10,7 +10,6 @@ export interface Story {
   readonly places?: readonly { readonly at: number; readonly subject: string | null }[];
   readonly claims: readonly { readonly kind: string; readonly text: readonly Part[] }[];
   readonly curves: Readonly<Record<number, { readonly at: Column; readonly value: Column }>>;
-  readonly causes: readonly Cause[];
   readonly outcome: readonly string[];
   readonly notes: readonly { readonly fact: number; readonly from: number; readonly until: number | null }[];
 }
@@ -28,13 +27,6 @@ export interface StorySubject {
     readonly summary: readonly number[];
     readonly warning: readonly number[];
     readonly detail: readonly number[];
-  }[];
-  /** Each holds until the next. The links are indexes into `causes`. */
-  readonly chains: readonly {
-    readonly from: number;
-    readonly title: string;
-    readonly links: readonly number[];
-    readonly proof?: string;
   }[];
   readonly lane?: Lane;
   readonly lag?: { readonly curve: number };
@@ -73,15 +65,13 @@ export interface Mark {
 export type Part =
   string | { readonly curve: number; readonly one: string; readonly many: string } | { readonly since: number };
 
-export interface Cause {
-  readonly at: number;
-  readonly word: string;
-  /** Its time, its duration, or whose setting it is. */
-  readonly when: string;
-  readonly fact?: number;
-  /** A further cause of the effect, and not the reason for the link before it. */
-  readonly further?: boolean;
-}
+/** A replica's place in its partition, whether or not its broker runs. */
+export type ReplicaRole = "no replica" | "leader" | "in sync" | "out, may lead" | "catching up" | "out";
+
+/** For each broker of a partition, each state of its replica with the time from which it holds. */
+export type ReplicaStates = Readonly<
+  Record<number, readonly (readonly [number, "running" | "starting" | "dead" | "paused" | "stopped", ReplicaRole])[]>
+>;
 
 export interface Owner {
   readonly owner: string | null;

@@ -2,8 +2,8 @@
 
 import { batch, effect, signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { noteAt } from "../run/causes.ts";
 import { memoize } from "../run/memoize.ts";
+import { noteAt } from "../run/notes.ts";
 import { hasFailed, type Run } from "../run/run.ts";
 import { isStored, onDeletion } from "../storage.ts";
 import { CommandOutput } from "../view/command-output.tsx";

@@ -7,8 +7,7 @@ import { Ribbon, RibbonLabels } from "../picture/ribbon.tsx";
 import { formatCount, formatIsr } from "../run/format.ts";
 import { exists } from "../run/lifetime.ts";
 import { logEnd } from "../run/logs.ts";
-import { brokerRows, replicaLabel, replicaStates } from "../run/replica-state.ts";
-import { brokerName, localName, type Partition, type Run } from "../run/run.ts";
+import { brokerName, brokerRows, localName, type Partition, type Run, replicaStates } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";
@@ -88,9 +87,11 @@ export function BrokerState({ run, partition, broker, layout, y }: BrokerProps) 
     const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
     return [replicaStates(run, partition, broker), log] as const;
   }, [run, partition, broker]);
-  const state = spanAt(states, time.value).value;
-  const bad = state.hasReplica && (state.status !== "runs" || !state.inSync);
+  const { status, role, inSync } = spanAt(states, time.value).value;
+  const hasReplica = role !== "no replica";
+  const label = hasReplica && status !== "runs" ? status : role;
+  const bad = hasReplica && (status !== "runs" || !inSync);
   const end = formatCount(logEnd(log, time.value));
-  const details = state.hasReplica ? { detail: `log ends at ${end}`, shortDetail: `log ${end}` } : {};
-  return <State layout={layout} y={y} state={replicaLabel(state)} bad={bad} {...details} />;
+  const details = hasReplica ? { detail: `log ends at ${end}`, shortDetail: `log ${end}` } : {};
+  return <State layout={layout} y={y} state={label} bad={bad} {...details} />;
 }

@@ -3,8 +3,8 @@
 import { type Layout, rowHeight } from "../picture/layout.ts";
 import { OwnerLabels, type OwnerRow, Owners, ownerRows } from "../picture/owners.tsx";
 import { formatCount, pluralize } from "../run/format.ts";
-import { statusAt } from "../run/replica-state.ts";
 import type { Group, Run } from "../run/run.ts";
+import { statusAt } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";

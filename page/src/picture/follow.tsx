@@ -2,7 +2,7 @@
 
 import { presenceInLog } from "../run/logs.ts";
 import { NEVER } from "../run/messages.ts";
-import { brokerRows } from "../run/replica-state.ts";
+import { brokerRows } from "../run/run.ts";
 import { epochOf } from "../run/trace.ts";
 import { covered, run as currentRun, followedMessage, time } from "../view/state.ts";
 import { Cross } from "./marks.tsx";

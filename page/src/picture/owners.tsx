@@ -1,7 +1,7 @@
 /** Draws a consumer group's partition assignment over time. */
 
-import { statusAt } from "../run/replica-state.ts";
 import type { Group, Run } from "../run/run.ts";
+import { statusAt } from "../run/run.ts";
 import type { Span } from "../run/spans.ts";
 import { type Owner, ownerSpans } from "../run/subject.ts";
 import { firstFitting, type Layout } from "./layout.ts";

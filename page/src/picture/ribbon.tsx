@@ -1,7 +1,7 @@
 /** The ribbon: brokers are rows, and the ISR is an area over them. A replica that leaves cuts a notch into it. */
 
-import { brokerRows, type ReplicaState, replicaStates } from "../run/replica-state.ts";
 import type { Partition, Run } from "../run/run.ts";
+import { brokerRows, type ReplicaState, replicaStates } from "../run/run.ts";
 import type { Span } from "../run/spans.ts";
 import { firstFitting, type Layout } from "./layout.ts";
 import { LeaderLabel, leaderWidth, Pill, StatusMark } from "./marks.tsx";
@@ -47,13 +47,13 @@ export function Ribbon(props: RibbonProps) {
         ))}
       <path class="isr-edge" d={shape.edge} stroke-width={em / 6} />
       {spans
-        .filter(({ value }) => value.status === "runs" && value.hasReplica)
+        .filter(({ value }) => value.status === "runs" && value.role !== "no replica")
         .map(({ key, from, to, y, value }) => (
           <path
             key={key}
-            class={value.leads ? "leads" : "follows"}
+            class={value.role === "leader" ? "leads" : "follows"}
             d={`M${x(from)} ${y}H${x(to)}`}
-            stroke-width={value.leads ? leaderWidth(em, row) : em / 10}
+            stroke-width={value.role === "leader" ? leaderWidth(em, row) : em / 10}
           />
         ))}
     </g>
@@ -84,8 +84,10 @@ function SpanLabel({ span: { from, to, value }, before, layout, y, row }: SpanLa
   const { em } = layout;
   const [x0, x1] = [layout.x(from), layout.x(to)];
   const runs = value.status === "runs";
-  if (runs && value.leads) {
-    return before?.leads && before.status === "runs" ? null : <LeaderLabel x0={x0} x1={x1} y={y} em={em} row={row} />;
+  if (runs && value.role === "leader") {
+    return before?.role === "leader" && before.status === "runs" ? null : (
+      <LeaderLabel x0={x0} x1={x1} y={y} em={em} row={row} />
+    );
   }
   const size = Math.min(em, row * 0.72);
   const text = firstFitting(labelsOf(value, before), x1 - x0 - size * 2.2, size, true);
@@ -97,14 +99,11 @@ function SpanLabel({ span: { from, to, value }, before, layout, y, row }: SpanLa
   );
 }
 
-function labelsOf(
-  { status, inSync, hasReplica, eligible, neverInSync }: ReplicaState,
-  before?: ReplicaState,
-): string[] {
-  if (!hasReplica) return [];
+function labelsOf({ status, role, inSync }: ReplicaState, before?: ReplicaState): string[] {
+  if (role === "no replica") return [];
   if (inSync) {
     return status === "runs" ? [] : [`${status}, but still in the ISR`, `${status}, still in the ISR`, status];
   }
-  if (status === "runs" && before?.hasReplica && !before.inSync) return [];
-  return eligible ? ["out, may lead", "out"] : neverInSync && status === "runs" ? ["catching up", "out"] : ["out"];
+  if (status === "runs" && before !== undefined && before.role !== "no replica" && !before.inSync) return [];
+  return role === "catching up" && status !== "runs" ? ["out"] : [role, "out"];
 }

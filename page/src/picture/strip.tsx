@@ -3,8 +3,7 @@
 import { formatCount } from "../run/format.ts";
 import { compare, type EpochRange, logAt, type TruncatedRange } from "../run/logs.ts";
 import { memoize } from "../run/memoize.ts";
-import { brokerRows } from "../run/replica-state.ts";
-import { brokerName, type Partition, type Run } from "../run/run.ts";
+import { brokerName, brokerRows, type Partition, type Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
 import type { Interval } from "./axis.ts";
 import { firstFitting, type Layout } from "./layout.ts";

@@ -5,7 +5,7 @@ import { useMemo, useState } from "preact/hooks";
 import { acksAt } from "../cluster/film/producers.ts";
 import { partsOf } from "../cluster/parts.ts";
 import { label } from "../labels.ts";
-import { statusAt } from "../run/replica-state.ts";
+import { statusAt } from "../run/run.ts";
 import { ClusterForm } from "./cluster-form.tsx";
 import type { Input, Start } from "./connection.ts";
 import { Dialog } from "./dialog.tsx";

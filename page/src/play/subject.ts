@@ -1,8 +1,7 @@
 /** Chooses what free play shows. A lab opens on the point of its whole run; a session on what is wrong now. */
 
 import { exists } from "../run/lifetime.ts";
-import { statusAt } from "../run/replica-state.ts";
-import { nodeOf, type Partition, type Run } from "../run/run.ts";
+import { nodeOf, type Partition, type Run, statusAt } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
 import { type Subject, subjectsOf } from "../run/subject.ts";
 

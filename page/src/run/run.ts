@@ -2,12 +2,13 @@
 
 import type { FilmFinding } from "../film/findings.ts";
 import type { Film, FilmFact } from "../film/format.ts";
+import type { ReplicaRole } from "../film/story.ts";
 import type { Frames } from "./frames.ts";
 import type { Log } from "./logs.ts";
 import type { Messages } from "./messages.ts";
 import type { Quorum } from "./quorum.ts";
 import type { Read } from "./reads.ts";
-import type { Micros, Span } from "./spans.ts";
+import { type Micros, type Span, spanAt } from "./spans.ts";
 import type { Marker } from "./transactions.ts";
 
 export type ProcessStatus = "runs" | "dead" | "paused" | "stopped";
@@ -179,4 +180,33 @@ export function brokerName(run: Run, partition: Pick<Partition, "cluster">, id: 
 /** Returns a node's name without its cluster, for a picture that shows only one. */
 export function localName({ cluster }: Pick<Partition, "cluster">, name: string): string {
   return cluster !== "" && name.startsWith(`${cluster}-`) ? name.slice(cluster.length + 1) : name;
+}
+
+export function statusAt(process: Process | undefined, at: Micros): ProcessStatus {
+  return process === undefined ? "runs" : spanAt(process.status, at).value;
+}
+
+/** Returns a partition's brokers in the order of their ids, as the cluster above has them. */
+export function brokerRows(partition: Partition): number[] {
+  return [...partition.brokers].sort((a, b) => a - b);
+}
+
+export interface ReplicaState {
+  readonly status: ProcessStatus;
+  readonly role: ReplicaRole;
+  readonly inSync: boolean;
+}
+
+/** Returns the states of a replica, as the film has them. */
+export function replicaStates({ film, end }: Run, partition: Partition, broker: number): Span<ReplicaState>[] {
+  const states = film.replica_states?.[partition.index][broker] ?? [[0, "running", "no replica"]];
+  return states.map(([from, status, role], index) => ({
+    from,
+    to: states[index + 1]?.[0] ?? end,
+    value: {
+      status: status === "running" ? "runs" : status === "starting" ? "stopped" : status,
+      role,
+      inSync: role === "leader" || role === "in sync",
+    },
+  }));
 }

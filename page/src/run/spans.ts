@@ -50,17 +50,3 @@ export function upperBound<T>(items: ArrayLike<T>, at: Micros, timeOf: (item: T)
   }
   return low;
 }
-
-/** Combines two span lists into one that changes whenever either of them does. */
-export function combineSpans<A, B, T>(
-  left: readonly Span<A>[],
-  right: readonly Span<B>[],
-  value: (a: A, b: B) => T,
-  same: (a: T, b: T) => boolean,
-): Span<T>[] {
-  const starts = [...left, ...right].map((span) => span.from);
-  const changes = [...new Set(starts)]
-    .sort((a, b) => a - b)
-    .map((at) => ({ at, value: value(spanAt(left, at).value, spanAt(right, at).value) }));
-  return spansOf(changes, Math.max(left[left.length - 1].to, right[right.length - 1].to), same);
-}

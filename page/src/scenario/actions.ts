@@ -2,8 +2,8 @@
 
 import type { Act } from "../cluster/state.ts";
 import { formatTime } from "../run/format.ts";
-import { statusAt } from "../run/replica-state.ts";
 import type { Process, Run } from "../run/run.ts";
+import { statusAt } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import type { WhatIfAction } from "./branch.ts";
 import type { Step } from "./scenario.ts";

@@ -6,8 +6,8 @@
  * difference is caused by the change. Later expectations would end at other times, so they become waits.
  */
 
-import { statusAt } from "../run/replica-state.ts";
 import type { ExecutedStep, ProcessStatus, Run } from "../run/run.ts";
+import { statusAt } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import {
   expandSteps,

@@ -1,9 +1,9 @@
-/** Explains the state at the playhead: the findings, the lab's note, and the chain of causes. */
+/** Explains the state at the playhead: the findings and the lab's note. */
 
 import { ProgramSteps } from "../program/why.tsx";
-import { type Chain, causeChain, noteAt } from "../run/causes.ts";
 import { findingsAt, isGrave } from "../run/findings.ts";
 import { formatClock } from "../run/format.ts";
+import { noteAt } from "../run/notes.ts";
 import type { Run } from "../run/run.ts";
 import { type Subject, storyOf, subjectKey } from "../run/subject.ts";
 import { CommandOutput } from "./command-output.tsx";
@@ -11,7 +11,7 @@ import { Findings, VerdictLine } from "./findings.tsx";
 import { Fold } from "./fold.tsx";
 import { Kept } from "./kept.tsx";
 import { SkippedCheckers } from "./skipped-checkers.tsx";
-import { goTo, time } from "./state.ts";
+import { time } from "./state.ts";
 
 /** `subject` is null for a run without any picture. */
 export function Explanation({ run, subject }: { run: Run; subject: Subject | null }) {
@@ -22,11 +22,9 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject | nul
   const others = findings.filter((finding) => !isGrave(finding));
 
   const lane = subject === null ? undefined : storyOf(run, subject)?.lane;
-  const chain = subject === null ? null : causeChain(run, subject, time.value);
 
-  // The pane has room for about one long section. A lab's chain tells more than its outage, unless an audit is about that.
-  const hasLongChain = chain !== null && chain.links.length > 1 && run.film.focus === undefined;
-  const isOtherFolded = others[0]?.severity === "outage" && (hasLongChain || grave.length > 0);
+  // The pane has room for about one long section.
+  const isOtherFolded = others[0]?.severity === "outage" && grave.length > 0;
   return (
     <div class="explanation">
       <Kept>{isEnd && <VerdictLine run={run} />}</Kept>
@@ -34,19 +32,18 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject | nul
         {grave.length > 0 && <Findings run={run} findings={grave} open={isEnd ? grave.length : latest.length} />}
       </Kept>
       {lane === undefined && <Note run={run} />}
-      <CommandOutput run={run} folded={chain !== null || findings.length > 0} />
+      <CommandOutput run={run} folded={findings.length > 0} />
       <Kept>
         {others.length > 0 && (
           <Findings run={run} findings={others} open={isEnd ? others.length : isOtherFolded ? 0 : 1} />
         )}
       </Kept>
-      <Kept>{chain !== null && <Causes run={run} chain={chain} />}</Kept>
       {subject !== null && lane !== undefined && (
         <ProgramSteps lane={lane} hasFinding={run.findings.some((it) => it.subject === subjectKey(run, subject))} />
       )}
       <Kept>{isEnd && <SkippedCheckers run={run} />}</Kept>
       <Kept>
-        {chain === null && lane === undefined && findings.length === 0 && (
+        {lane === undefined && findings.length === 0 && (
           <p class="soft">The arrow keys go from one decisive moment to the next.</p>
         )}
       </Kept>
@@ -75,28 +72,5 @@ function Note({ run }: { run: Run }) {
         </section>
       )}
     </Kept>
-  );
-}
-
-function Causes({ run, chain }: { run: Run; chain: Chain }) {
-  const isLikely = chain.links.length > 1 && chain.proof === undefined;
-  return (
-    <section aria-label="Why">
-      <h2>{isLikely ? `${chain.title} Likely:` : chain.title}</h2>
-      <ol class="chain">
-        {chain.links.map(({ at, word, when, fact, further }, index) => (
-          <li key={index} class={further && index > 1 ? "further" : undefined}>
-            <button
-              type="button"
-              title={fact === undefined ? undefined : run.facts[fact].text}
-              onClick={() => goTo(at)}
-            >
-              <strong>{word}</strong>
-              <span>{when}</span>
-            </button>
-          </li>
-        ))}
-      </ol>
-    </section>
   );
 }

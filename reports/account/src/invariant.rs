@@ -51,8 +51,13 @@ pub enum InvariantKind {
     Sometimes,
 }
 
-/// `Reached` and `NotReached` are the outcomes of `sometimes`.
-#[derive(Clone, Debug, PartialEq)]
+/// `Reached` and `NotReached` are the outcomes of `sometimes`. JSON has only the variant, as an `OutcomeKind`.
+#[derive(Clone, Debug, PartialEq, strum::EnumDiscriminants)]
+#[strum_discriminants(
+    name(OutcomeKind),
+    derive(PartialOrd, Ord, Serialize, Deserialize),
+    serde(rename_all = "snake_case")
+)]
 pub enum InvariantOutcome {
     Held,
     Broken {
@@ -72,18 +77,6 @@ pub enum InvariantOutcome {
     Reached {
         at_seconds: f64,
     },
-    NotReached,
-}
-
-/// An [`InvariantOutcome`] without its details, as JSON has it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum InvariantStatus {
-    Held,
-    Broken,
-    NeverMeasured,
-    Undecided,
-    Reached,
     NotReached,
 }
 
@@ -144,15 +137,8 @@ impl InvariantReport {
         invariant_title(&self.name, self.line)
     }
 
-    pub fn status(&self) -> InvariantStatus {
-        match self.outcome {
-            InvariantOutcome::Held => InvariantStatus::Held,
-            InvariantOutcome::Broken { .. } => InvariantStatus::Broken,
-            InvariantOutcome::NeverMeasured { .. } => InvariantStatus::NeverMeasured,
-            InvariantOutcome::Undecided { .. } => InvariantStatus::Undecided,
-            InvariantOutcome::Reached { .. } => InvariantStatus::Reached,
-            InvariantOutcome::NotReached => InvariantStatus::NotReached,
-        }
+    pub fn status(&self) -> OutcomeKind {
+        OutcomeKind::from(&self.outcome)
     }
 
     /// Returns the chain of causes of a broken invariant, and nothing for any other.
@@ -279,10 +265,10 @@ impl RunReport {
         }
     }
 
-    /// Returns the chain of a broken invariant, in which a step is proved if the proof of its violation has it.
+    /// Returns the chain of a broken invariant, followed by the last step that reruns have shown to be necessary.
     pub fn invariant_causes(&self, invariant: &InvariantReport) -> Vec<Cause> {
         let violation = self.violations.iter().find(|it| it.invariant() == Some(&invariant.name));
-        crate::unsettled::with_proof(invariant.causes(), violation.and_then(|it| it.proof.as_ref()))
+        crate::proof::with_step(invariant.causes(), violation.and_then(|it| it.proof.as_ref()))
     }
 
     pub fn invariant_counts(&self) -> InvariantCounts {

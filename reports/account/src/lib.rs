@@ -25,6 +25,7 @@ pub mod replay;
 mod run_checks;
 pub mod scope;
 pub mod snapshot;
+mod spans;
 mod unsettled;
 mod verb;
 mod verdict;
@@ -34,23 +35,24 @@ pub mod withheld;
 
 use std::collections::BTreeMap;
 
-pub use answer::{Answer, ReplicaPhase, Ribbon, RibbonRow};
+pub use answer::Answer;
 pub use cause::{Cause, CauseKind, CausingStep, Setting};
 pub use check::{Check, Remark, UNFINISHED};
 pub use finding::{Finding, Fix, OUTAGE, Severity, leading_outage};
 pub use invariant::{
-    Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus,
-    Side, Watched, invariant_title,
+    Extreme, INVARIANT, InvariantCounts, InvariantKind, InvariantOutcome, InvariantReport, OutcomeKind, Side,
+    Watched, invariant_title,
 };
 pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport, MissedRecords};
 pub use outage::{OutageKind, OutagePhase, OutageReport};
-pub use problem::{Mismatch, Problem, ProblemKind};
+pub use problem::{Problem, ProblemKind};
 pub use program::{
     Crash, DeliveryReport, FinalState, InputOutcome, InputTimes, Outcomes, PlaceRole, ProgramReport,
     ProgramWarning, ResultContent,
 };
 pub use proof::{Proof, Unproved};
 pub use run_checks::warning_check;
+pub use spans::{Leadership, ReplicaPhase, RibbonRow, Spans};
 pub use unsettled::Unsettled;
 pub use verb::VerbKind;
 pub use verdict::Verdict;
@@ -118,8 +120,10 @@ pub struct RunReport {
     pub options: BTreeMap<String, String>,
     /// The events of the run in human-readable form.
     pub timeline: Vec<TimelineEntry>,
-    /// A partition whose ISR has changed. It is in no JSON.
-    pub ribbon: Option<Ribbon>,
+    /// It is in no JSON.
+    pub spans: Spans,
+    /// The partition that shows the run best: that of its first finding, or else the first that has changed.
+    pub pictured: Option<String>,
     /// The final state of the partitions.
     pub partitions: Vec<PartitionReport>,
     pub coverage: coverage::Coverage,

@@ -10,44 +10,40 @@ pub struct Problem {
     pub reason: String,
 }
 
-impl Problem {
-    /// Returns the index of the violation that the scenario does not allow.
-    pub(crate) fn violation(&self) -> Option<usize> {
-        let ProblemKind::Mismatch(Mismatch::Unexpected(index)) = self.kind else { return None };
-        Some(index)
-    }
-}
-
 /// A report lists its problems in the order of these kinds, so the first one is the reason for its verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProblemKind {
     /// A failure or ^C has ended the run, or a comparison with another run has overruled its result.
     End(Verdict),
-    Mismatch(Mismatch),
+    /// The index of a violation that the scenario does not allow.
+    Unexpected(usize),
+    /// The name of a checker that had to find something.
+    Missing(String),
+    /// `finally.fail_on_loss` rules out a loss that the ledger counts, and no `lost-write` reports it.
+    Loss,
     /// The index of an invariant that had nothing to measure.
     UnmeasuredInvariant(usize),
     IdleClients,
     UncheckedMessages,
 }
 
-/// A difference between the findings of a run and those that its scenario allows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Mismatch {
-    /// The index of a finding that is not allowed.
-    Unexpected(usize),
-    /// The name of a checker that had to find something.
-    Missing(String),
-    /// `finally.fail_on_loss` rules out a loss that the ledger counts, and no `lost-write` reports it.
-    Loss,
+impl ProblemKind {
+    /// Returns the index of the violation that the scenario does not allow.
+    pub fn violation(&self) -> Option<usize> {
+        let ProblemKind::Unexpected(index) = self else { return None };
+        Some(*index)
+    }
+
+    /// Returns true if the findings of the run differ from those that its scenario declares.
+    pub(crate) fn is_mismatch(&self) -> bool {
+        matches!(self, ProblemKind::Unexpected(_) | ProblemKind::Missing(_) | ProblemKind::Loss)
+    }
 }
 
 impl RunReport {
-    /// Returns the first mismatch. It is the reason for the verdict, unless a failure has ended the run.
-    pub fn mismatch(&self) -> Option<&Mismatch> {
-        self.unsettled.problems.iter().find_map(|problem| match &problem.kind {
-            ProblemKind::Mismatch(mismatch) => Some(mismatch),
-            _ => None,
-        })
+    /// Returns the first problem with the findings. It is the reason for the verdict, unless a failure has ended the run.
+    pub fn mismatch(&self) -> Option<&ProblemKind> {
+        self.unsettled.problems.iter().map(|problem| &problem.kind).find(|kind| kind.is_mismatch())
     }
 
     /// Returns the kind of the problem that is the reason for the verdict.
@@ -57,10 +53,7 @@ impl RunReport {
 
     /// Returns the violation that is the reason for the verdict.
     pub(crate) fn deciding_violation(&self) -> Option<&crate::ViolationReport> {
-        match self.deciding_problem()? {
-            ProblemKind::Mismatch(Mismatch::Unexpected(index)) => self.violations.get(*index),
-            _ => None,
-        }
+        self.violations.get(self.deciding_problem()?.violation()?)
     }
 
     /// Overrides the verdict of the run, for a reason that the runner cannot see.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Problem, RunReport, ViolationReport};
+use crate::{RunReport, ViolationReport};
 
 /// The checkers that report a loss, the most direct first.
 const LOSSES: [&str; 3] = ["lost-write", "NoCommittedRecordLost", "LeaderCompleteness"];
@@ -58,7 +58,8 @@ pub fn grouped(report: &RunReport) -> Vec<Related<'_>> {
     for violation in &report.violations {
         by_subject.entry(&violation.subject).or_default().push(violation);
     }
-    let forbidden = BTreeSet::from_iter(report.unsettled.problems.iter().filter_map(Problem::violation));
+    let forbidden =
+        BTreeSet::from_iter(report.unsettled.problems.iter().filter_map(|problem| problem.kind.violation()));
     let is_forbidden =
         |it: &ViolationReport| report.violations.element_offset(it).is_some_and(|at| forbidden.contains(&at));
 

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Check, Finding, InvariantKind, InvariantReport, InvariantStatus, Problem, ProblemKind, ProgramWarning,
-    Remark, RunReport, Severity, StepReport, Verdict,
+    Check, Finding, InvariantKind, InvariantReport, OutcomeKind, ProblemKind, ProgramWarning, Remark,
+    RunReport, Severity, StepReport, Verdict,
 };
 
 const ENDED_EARLY: &str = "the run ended before its last step";
@@ -136,8 +136,12 @@ fn step_check(report: &RunReport, index: usize, step: &StepReport, findings: &[F
 fn invariant_check(report: &RunReport, invariant: &InvariantReport, findings: &[Finding]) -> Check {
     let name = crate::invariant_title(&invariant.name, 0);
     let is_own = |index: &usize| report.violations[*index].invariant() == Some(&invariant.name);
-    let is_forbidden =
-        report.unsettled.problems.iter().filter_map(Problem::violation).any(|index| is_own(&index));
+    let is_forbidden = report
+        .unsettled
+        .problems
+        .iter()
+        .filter_map(|problem| problem.kind.violation())
+        .any(|index| is_own(&index));
     let is_unmeasured = |finding: &Finding| matches!(problem_kind(report, finding), Some(ProblemKind::UnmeasuredInvariant(index)) if report.invariants[*index] == *invariant);
     let failed = |verdict: Verdict| {
         let own = findings.iter().filter(|it| it.violations.iter().any(is_own) || is_unmeasured(it));
@@ -146,14 +150,14 @@ fn invariant_check(report: &RunReport, invariant: &InvariantReport, findings: &[
 
     match invariant.status() {
         _ if is_forbidden => failed(Verdict::Violation),
-        InvariantStatus::Broken if invariant.must_break => Check::held(name),
-        InvariantStatus::Broken => Check::excused(name, "the scenario lets it break"),
-        InvariantStatus::Reached => Check::held(name),
+        OutcomeKind::Broken if invariant.must_break => Check::held(name),
+        OutcomeKind::Broken => Check::excused(name, "the scenario lets it break"),
+        OutcomeKind::Reached => Check::held(name),
         _ if report.has_ended_early() => Check::unfinished(name, Verdict::Undecided, ENDED_EARLY),
-        InvariantStatus::Held => Check::held(name),
+        OutcomeKind::Held => Check::held(name),
         // Another run of a sweep may reach it.
         _ if invariant.kind == InvariantKind::Sometimes => Check::excused(name, "this run did not reach it"),
-        InvariantStatus::NeverMeasured => failed(Verdict::Expectation),
+        OutcomeKind::NeverMeasured => failed(Verdict::Expectation),
         _ => Check::undecided(name, invariant.line, invariant.statement()),
     }
 }
@@ -164,11 +168,11 @@ fn problem_kind<'a>(report: &'a RunReport, finding: &Finding) -> Option<&'a Prob
 
 fn checkers_check(report: &RunReport, findings: &[Finding]) -> Check {
     const NAME: &str = "checkers";
-    let forbidden = report.unsettled.problems.iter().filter_map(Problem::violation);
+    let forbidden = report.unsettled.problems.iter().filter_map(|problem| problem.kind.violation());
     let of_checkers =
         BTreeSet::from_iter(forbidden.filter(|it| report.invariant_of(&report.violations[*it]).is_none()));
     let is_own = |finding: &&Finding| {
-        matches!(problem_kind(report, finding), Some(ProblemKind::Mismatch(_)))
+        problem_kind(report, finding).is_some_and(ProblemKind::is_mismatch)
             || finding.violations.iter().any(|index| of_checkers.contains(index))
     };
     let remarks = Vec::from_iter(findings.iter().filter(is_own).map(|finding| report.remark(finding)));
@@ -193,7 +197,7 @@ fn own_check(report: &RunReport, finding: &Finding) -> Option<Check> {
         ProblemKind::UncheckedMessages => {
             Some(Check::new("each acknowledged message was checked", Verdict::Undecided, remarks()))
         }
-        ProblemKind::End(_) | ProblemKind::Mismatch(_) | ProblemKind::UnmeasuredInvariant(_) => None,
+        _ => None,
     }
 }
 

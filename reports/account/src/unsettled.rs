@@ -1,8 +1,8 @@
 //! Explains the state in which a run has ended, whether or not a client was waiting.
 
-use crate::{Cause, Proof, RunReport, outage};
+use crate::{Cause, RunReport, outage};
 
-/// Why the cluster was not in the state that a run waited for. Each chain is empty if no cause was found.
+/// Why the cluster was not in the state that a run waited for. Each chain is empty if nothing was found that held it up.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Unsettled {
     /// The chain of an unmet expectation, a roll that has timed out, or a cluster that did not recover.
@@ -24,30 +24,18 @@ pub struct Unsettled {
 }
 
 impl RunReport {
-    /// Returns the chain of the run's failure, in which a step is proved if the proof of the failure has it.
+    /// Returns [`Unsettled::causes`], followed by the last step that reruns have shown the failure to need.
     pub fn failure_causes(&self) -> Vec<Cause> {
-        match self.deciding_invariant() {
-            Some(invariant) => self.invariant_causes(invariant),
-            None => with_proof(&self.unsettled.causes, self.proof.as_ref()),
-        }
+        crate::proof::with_step(&self.unsettled.causes, self.proof.as_ref())
     }
 
     /// Returns the description of a failure, followed by a line for the state behind it and a line for the advice.
     pub fn with_explanation(&self, failure: &str) -> String {
-        let why = outage::observed(&self.failure_causes()).map(|state| format!("Why: {state}"));
+        let state =
+            self.deciding_invariant().map_or(&self.unsettled.causes[..], |invariant| invariant.causes());
+        let why = outage::observed(state).map(|state| format!("Why: {state}"));
 
         let lines = [Some(failure), why.as_deref(), self.unsettled.advice.as_deref()];
         lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
     }
-}
-
-/// Marks the steps of a chain that a proof has.
-pub(crate) fn with_proof(causes: &[Cause], proof: Option<&Proof>) -> Vec<Cause> {
-    let proved = || proof.iter().flat_map(|proof| &proof.faults);
-    let is_proved = |cause: &Cause| {
-        let label = |cause: &Cause| cause.step.as_ref().map(|step| step.label.clone());
-        proved().any(|fault| label(fault) == label(cause) && fault.text == cause.text)
-    };
-
-    causes.iter().map(|cause| Cause { is_proved: is_proved(cause), ..cause.clone() }).collect()
 }

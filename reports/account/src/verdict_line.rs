@@ -1,6 +1,6 @@
 //! The line of a run's verdict, whose words must agree with its figures.
 
-use crate::{Mismatch, ProblemKind, RunReport, plain};
+use crate::{ProblemKind, RunReport, plain};
 
 /// The failures that a scenario has declared and that have occurred, in words such as "the loss".
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl RunReport {
 
     /// Returns true if the run has failed only because a violation that `finally.violations` requires is missing.
     pub fn lacks_violation(&self) -> bool {
-        matches!(self.deciding_problem(), Some(ProblemKind::Mismatch(Mismatch::Missing(_))))
+        matches!(self.deciding_problem(), Some(ProblemKind::Missing(_)))
     }
 
     /// Returns the rest of the line. It begins with the violation that has failed the run, unless the figures show one.

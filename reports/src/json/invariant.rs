@@ -1,6 +1,6 @@
 //! The key `invariants` of the document.
 
-use account::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, InvariantStatus, Side};
+use account::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, OutcomeKind, RunReport, Side};
 use serde::Serialize;
 
 use super::outage::{Cause, cause};
@@ -14,13 +14,13 @@ pub(super) struct Invariant<'a> {
     condition: &'a str,
     /// `None` for a closure.
     line: Option<usize>,
-    outcome: InvariantStatus,
+    outcome: OutcomeKind,
     summary: String,
     /// The moment at which it was broken or reached.
     at_seconds: Option<f64>,
     since_seconds: Option<f64>,
     found: Option<&'a str>,
-    causes: Vec<Cause<'a>>,
+    causes: Vec<Cause>,
     closest: Vec<Closest<'a>>,
     grace_seconds: Option<f64>,
     longest_breach_seconds: f64,
@@ -37,7 +37,7 @@ struct Closest<'a> {
     at_seconds: f64,
 }
 
-pub(super) fn invariant(report: &InvariantReport) -> Invariant<'_> {
+pub(super) fn invariant<'a>(run: &RunReport, report: &'a InvariantReport) -> Invariant<'a> {
     let mut json = Invariant {
         name: &report.name,
         kind: report.kind,
@@ -48,7 +48,7 @@ pub(super) fn invariant(report: &InvariantReport) -> Invariant<'_> {
         at_seconds: None,
         since_seconds: None,
         found: None,
-        causes: report.causes().iter().map(cause).collect(),
+        causes: run.invariant_causes(report).iter().map(cause).collect(),
         closest: report.closest.iter().map(closest).collect(),
         grace_seconds: report.grace_seconds,
         longest_breach_seconds: round(report.longest_breach_seconds, 3),

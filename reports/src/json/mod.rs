@@ -293,7 +293,7 @@ impl<'a> Document<'a> {
             digest: simulated.then_some(&report.digest),
             verdict: report.verdict.name(),
             why: report.reason.as_deref(),
-            unsettled: outage::unsettled(&report.unsettled),
+            unsettled: outage::unsettled(report),
             proof: matches!(report.verdict, account::Verdict::Expectation | account::Verdict::Liveness)
                 .then(|| proof::proof(report.proof.as_ref())),
             unproved: report.unproved.map(proof::unproved),
@@ -314,7 +314,7 @@ impl<'a> Document<'a> {
             steps: report.steps.iter().map(step).collect(),
             findings: report.findings(),
             violations: report.violations.iter().map(violation).collect(),
-            invariants: report.invariants.iter().map(invariant::invariant).collect(),
+            invariants: report.invariants.iter().map(|it| invariant::invariant(report, it)).collect(),
             invariant_counts: Some(report.invariant_counts())
                 .filter(|counts| report.verdict == account::Verdict::Pass && counts.built_in > 0),
             outages: outages(&report.outages),

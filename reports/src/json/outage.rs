@@ -25,40 +25,40 @@ pub struct Outage<'a> {
     summary: String,
     explained: bool,
     proof: Proof<'a>,
-    causes: Vec<Cause<'a>>,
+    causes: Vec<Cause>,
     /// Those besides the one that `causes` belongs to.
-    other_phases: Vec<Phase<'a>>,
+    other_phases: Vec<Phase>,
     remedy: Option<Remedy<'a>>,
     tried: Vec<Remedy<'a>>,
 }
 
 #[derive(Serialize)]
-struct Phase<'a> {
+struct Phase {
     from_seconds: f64,
     to_seconds: f64,
     seconds: f64,
     refused: u64,
-    causes: Vec<Cause<'a>>,
+    causes: Vec<Cause>,
 }
 
 #[derive(Serialize)]
-pub(super) struct Cause<'a> {
+pub(super) struct Cause {
     kind: &'static str,
-    text: &'a str,
+    text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    about: Option<&'a str>,
+    about: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     setting: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    step: Option<Step<'a>>,
+    step: Option<Step>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     setting_refuted: bool,
 }
 
 #[derive(Serialize)]
-struct Step<'a> {
+struct Step {
     index: usize,
-    label: &'a str,
+    label: String,
     at_seconds: f64,
 }
 
@@ -66,16 +66,17 @@ struct Step<'a> {
 #[derive(Serialize)]
 pub(super) struct Unsettled<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    causes: Vec<Cause<'a>>,
+    causes: Vec<Cause>,
     #[serde(skip_serializing_if = "Option::is_none")]
     advice: Option<&'a str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    out_of_sync: Vec<Cause<'a>>,
+    out_of_sync: Vec<Cause>,
 }
 
-pub(super) fn unsettled(unsettled: &account::Unsettled) -> Unsettled<'_> {
+pub(super) fn unsettled(report: &account::RunReport) -> Unsettled<'_> {
+    let unsettled = &report.unsettled;
     Unsettled {
-        causes: unsettled.causes.iter().map(cause).collect(),
+        causes: report.failure_causes().iter().map(cause).collect(),
         advice: unsettled.advice.as_deref(),
         out_of_sync: unsettled.out_of_sync.iter().map(cause).collect(),
     }
@@ -104,14 +105,14 @@ fn one(outage: &OutageReport) -> Outage<'_> {
         summary: outage::summary(outage),
         explained: outage.is_explained(),
         proof: proof(outage.proof.as_ref()),
-        causes: outage.causes().iter().map(cause).collect(),
+        causes: outage.causes_with_step().iter().map(cause).collect(),
         other_phases: outage.phases.iter().filter(is_other).map(phase).collect(),
         remedy: outage.remedy().map(Remedy::of),
         tried: outage.tried.iter().map(Remedy::of).collect(),
     }
 }
 
-fn phase(phase: &OutagePhase) -> Phase<'_> {
+fn phase(phase: &OutagePhase) -> Phase {
     Phase {
         from_seconds: round(phase.from_seconds, 3),
         to_seconds: round(phase.to_seconds, 3),
@@ -121,17 +122,17 @@ fn phase(phase: &OutagePhase) -> Phase<'_> {
     }
 }
 
-pub(super) fn cause(cause: &account::Cause) -> Cause<'_> {
+pub(super) fn cause(cause: &account::Cause) -> Cause {
     let step = cause.step.as_ref();
     Cause {
         kind: cause.kind.name(),
-        text: &cause.text,
-        about: cause.actor.as_deref(),
+        text: cause.text.clone(),
+        about: cause.actor.clone(),
         setting: cause.setting.as_ref().map(ToString::to_string),
         setting_refuted: cause.is_setting_refuted,
         step: step.map(|step| Step {
             index: step.index,
-            label: &step.label,
+            label: step.label.clone(),
             at_seconds: round(step.at_seconds, 3),
         }),
     }

@@ -9,7 +9,7 @@ use super::outage::{Cause, cause};
 #[derive(Serialize)]
 pub(super) struct Proof<'a> {
     certainty: &'static str,
-    faults: Vec<Cause<'a>>,
+    faults: Vec<Cause>,
     text: Option<String>,
     /// The symptom needs at least one step of each list.
     needs: Vec<Vec<&'a str>>,

@@ -1,6 +1,6 @@
 //! The lines below a verdict that say how many invariants held, and how close the scenario's own ones came.
 
-use account::{InvariantStatus, RunReport, Verdict};
+use account::{OutcomeKind, RunReport, Verdict};
 
 use super::{CAUTION, Page, Style, Verbosity, wrapped};
 
@@ -23,11 +23,11 @@ pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity
     if let Some(summary) = report.invariant_counts().summary() {
         wrapped(page, "  ", "    ", &summary, Style::new());
     }
-    for invariant in report.invariants.iter().filter(|it| it.status() != InvariantStatus::Broken) {
+    for invariant in report.invariants.iter().filter(|it| it.status() != OutcomeKind::Broken) {
         let mut line = |predicate: &str, style| {
             wrapped(page, "    ", "      ", &format!("\"{}\" {predicate}", invariant.name), style);
         };
-        let is_good = matches!(invariant.status(), InvariantStatus::Held | InvariantStatus::Reached);
+        let is_good = matches!(invariant.status(), OutcomeKind::Held | OutcomeKind::Reached);
         if !is_good {
             line(&invariant.result(), CAUTION);
         } else if verbosity != Verbosity::Normal || report.invariants.len() <= MAX_MARGINS {
@@ -37,14 +37,14 @@ pub(super) fn conclude(page: &mut Page, report: &RunReport, verbosity: Verbosity
             line(&gap, CAUTION);
         }
     }
-    if report.invariants.iter().any(|it| it.status() == InvariantStatus::NotReached) {
+    if report.invariants.iter().any(|it| it.status() == OutcomeKind::NotReached) {
         wrapped(page, "  ", "    ", UNREACHED, CAUTION);
     }
 }
 
 /// Names the broken invariants besides the reason for the verdict. The others may not have seen the whole scenario.
 fn other_failures(page: &mut Page, report: &RunReport) {
-    let broken = report.invariants.iter().filter(|it| it.status() == InvariantStatus::Broken);
+    let broken = report.invariants.iter().filter(|it| it.status() == OutcomeKind::Broken);
     for invariant in broken.filter(|it| Some(*it) != report.deciding_invariant()) {
         wrapped(page, "  ", "    ", &format!("Also, {}", invariant.statement()), Style::new());
     }

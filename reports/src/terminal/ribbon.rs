@@ -35,10 +35,10 @@ pub(super) fn picture(page: &mut Page, report: &RunReport, answer: Option<&Answe
         }
     }
 
-    match (answer.filter(|answer| has_changes(&answer.ribbon)), &report.ribbon) {
-        (Some(answer), _) => ribbon(page, &answer.subject, &answer.ribbon, answer.end_seconds),
-        (None, Some(own)) => ribbon(page, &own.partition, &own.rows, report.virtual_seconds),
-        (None, None) => {}
+    let of_answer = answer.map(|answer| answer.subject.as_str());
+    let rows = |partition| Some((partition, report.spans.ribbon(partition)?));
+    if let Some((partition, rows)) = of_answer.and_then(rows).or_else(|| rows(report.pictured.as_deref()?)) {
+        ribbon(page, partition, &rows, report.virtual_seconds);
     }
 
     let Some(answer) = worded else { return };

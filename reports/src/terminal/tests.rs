@@ -116,7 +116,8 @@ pub(super) fn report() -> RunReport {
         warnings: vec![long.into()],
         reproduce: "highwater run scenarios/labs/kill-broker-1.json --seed 7".into(),
         schedule: Vec::new(),
-        ribbon: None,
+        spans: Default::default(),
+        pictured: None,
     }
 }
 
@@ -135,10 +136,10 @@ fn no_line_is_wider_than_the_page() {
 
 #[test]
 fn a_reason_that_a_finding_explains_is_printed_once() {
-    use account::{Mismatch, Problem, ProblemKind};
+    use account::{Problem, ProblemKind};
 
     let mut report = RunReport { reason: Some("shop-57 is lost.".into()), ..report() };
-    let kind = ProblemKind::Mismatch(Mismatch::Unexpected(0));
+    let kind = ProblemKind::Unexpected(0);
     report.unsettled.problems.push(Problem { kind, reason: "shop-57 is lost.".into() });
     for explanation in ["shop-57 is lost. Commit later.", "Something else is wrong."] {
         report.violations[0].explanation = explanation.into();

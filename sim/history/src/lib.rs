@@ -1,14 +1,15 @@
-//! What happened in a run: its history, the film, and the outages with their causes.
+//! What happened in a run: its history, the film, and the outages.
 //!
 //! The runner's observer passes events to all three. They only read the world, so a run has the same digest with and
 //! without them. Start reading at [`run`] for faults and leaders, at [`film`] for the recording,
-//! and at [`outage`] for who waited and why.
+//! at [`outage`] for who waited, and at [`wait`] for what they waited for.
 
 mod cluster;
 pub mod film;
 pub mod messages;
 pub mod outage;
 pub mod run;
+pub mod wait;
 
 pub use cluster::ClusterState;
 pub use run::RunHistory;

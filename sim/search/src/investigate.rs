@@ -8,7 +8,7 @@
 //! 3. Their proofs are refined, and so are those of the other checkers that have seen the same event.
 //! 4. The other outages follow, if an output has them. They come last, so all outputs agree on the findings before them.
 
-use account::{Finding, OutageReport, Proof, RunReport, Severity, Unproved, Verdict, ViolationReport};
+use account::{Finding, Proof, RunReport, Severity, Unproved, Verdict, ViolationReport};
 use scenario::Scenario;
 use sim::runner::experiment::Ending;
 use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions};
@@ -297,18 +297,16 @@ impl Investigation<'_> {
             return;
         }
         let invariants = self.violations(&question.invariants);
-        // The clues for an outage are its own chains, which a proof changes. Those for the others include earlier proofs.
-        let (symptom, clues) = match (&question.subject, self.failure) {
-            (Subject::Outage(index), _) => {
-                (Symptom::Outage(&self.original.outages[*index], &invariants), self.original)
-            }
+        let symptom = match (&question.subject, self.failure) {
+            (Subject::Outage(index), _) => Symptom::Outage(&self.original.outages[*index], &invariants),
             (Subject::Violations(all), _) => {
-                (Symptom::Finding(&self.report.violations[all[0]], &self.found[all[0]]), &*self.report)
+                Symptom::Finding(&self.report.violations[all[0]], &self.found[all[0]])
             }
-            (Subject::Failure, Some(failure)) => (Symptom::Failure(failure), &*self.report),
+            (Subject::Failure, Some(failure)) => Symptom::Failure(failure),
             (Subject::Failure, None) => return,
         };
-        let Some(proof) = proof::prove(&mut self.trials, symptom, clues, depth) else { return };
+        // The clues include earlier proofs.
+        let Some(proof) = proof::prove(&mut self.trials, symptom, self.report, depth) else { return };
 
         for index in &question.invariants {
             self.report.violations[*index].proof = Some(proof.clone());
@@ -316,12 +314,7 @@ impl Investigation<'_> {
         match &question.subject {
             Subject::Failure => self.report.proof = Some(proof),
             Subject::Violations(all) => self.report.violations[all[0]].proof = Some(proof),
-            Subject::Outage(index) => {
-                let outage = &mut self.report.outages[*index];
-                let tried = std::mem::take(&mut outage.tried);
-                *outage = OutageReport { tried, ..self.original.outages[*index].clone() };
-                proof::adopt(outage, proof);
-            }
+            Subject::Outage(index) => self.report.outages[*index].proof = Some(proof),
         }
     }
 
@@ -348,7 +341,7 @@ impl Investigation<'_> {
     }
 
     fn violations(&self, indexes: &[usize]) -> Vec<ViolationReport> {
-        indexes.iter().map(|index| self.original.violations[*index].clone()).collect()
+        indexes.iter().map(|index| self.report.violations[*index].clone()).collect()
     }
 
     fn proof_of(&self, question: &Question) -> Option<&Proof> {

@@ -241,7 +241,7 @@ impl Observer {
             let text = self.finding_headline(index);
             let entry = self.timeline.push(at, CHECKER, text, Tone::Bad);
             if let Some((reel, index)) = self.recorder.builder().zip(entry) {
-                reel.violation(at, index, None);
+                reel.violation(at, index);
             }
         }
     }

@@ -19,7 +19,6 @@ pub mod group_history;
 pub mod groups;
 mod input_changes;
 pub mod intercepts;
-mod isr_history;
 mod last_error;
 pub(crate) mod latency;
 mod ledger;

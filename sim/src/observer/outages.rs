@@ -3,7 +3,6 @@
 use client::ClientEvent;
 use client::mirror::MirrorEventKind;
 use history::outage::Outages;
-use history::run::Timeouts;
 use world::{SimEventKind, SimTime};
 
 use super::subscriber::{Observed, Subscriber};
@@ -14,13 +13,11 @@ impl Subscriber for Outages {
         let (at, proc, process) = (event.sim_event.at, event.proc, event.process);
         // Real nodes and their clients cannot be inspected.
         let Some(world) = event.world else { return };
-        self.history.follow_commands(world);
         if let SimEventKind::Proc(_) = event.sim_event.kind {
             let node = process.role.node_id().map(|id| (process.cluster, id));
             self.history.add_process(proc, &process.name, world.host_of(proc), node);
             if let Some(config) = world.node_config(proc).filter(|_| world.node_view(proc).is_some()) {
-                let (session, lag) = (config.controller.session_timeout, config.replica.lag_time_max);
-                self.history.set_timeouts(proc, Timeouts { session, lag });
+                self.history.set_session_timeout(proc, config.controller.session_timeout);
             }
         }
         if let SimEventKind::Node(node_event) = &event.sim_event.kind

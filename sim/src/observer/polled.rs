@@ -28,7 +28,7 @@ impl Observer {
             let partition = TopicPartition::new(key.0.as_str(), key.1);
             self.checkers.on_partition_change(now, &partition, before, after);
             if let Some(before) = before.filter(|_| write_timeline) {
-                self.timeline.isr_history.on_partition(now, &partition, before, after);
+                self.timeline.add_span(now, scenario::ClusterId::FIRST, &partition, [before, after]);
             }
             let entry = before.and_then(|before| {
                 narrator::describe_partition_change(&partition.to_string(), before, after)

@@ -3,15 +3,14 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use account::{EntryKind, TimelineEntry, Tone};
-use broker_core::event::{Event, TopicPartition};
+use account::{EntryKind, Leadership, Spans, TimelineEntry, Tone};
+use broker_core::event::{Event, PartitionState, TopicPartition};
 use client::ClientEvent;
-use scenario::Scenario;
+use scenario::{ClusterId, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 use super::Role;
-use super::isr_history::IsrHistory;
 use super::subscriber::{Observed, Subscriber};
 use crate::observer::groups::CoordinatorKeys;
 use crate::observer::narrator;
@@ -20,7 +19,9 @@ use crate::observer::narrator;
 #[derive(Clone)]
 pub struct Timeline {
     pub entries: Vec<TimelineEntry>,
-    pub(crate) isr_history: IsrHistory,
+    pub(crate) spans: Spans,
+    /// The prefix of the names of partitions, for each cluster.
+    prefixes: Vec<String>,
     /// The start of the first step. While it is `None`, the cluster is starting and entries are dropped.
     origin: Option<SimTime>,
     /// Groups and transactional ids whose coordinator changes appear in the timeline.
@@ -101,8 +102,10 @@ impl Subscriber for Timeline {
                 if let (ProcEvent::Started { .. }, Some(printed)) = (proc_event, self.printed.get_mut(name)) {
                     printed.by_stream = [0; 2];
                 }
-                if self.origin.is_some() && matches!(event.process.role, Role::Node(_)) {
-                    self.isr_history.on_node(at, name, proc_event);
+                if let (Some(origin), Role::Node(_)) = (self.origin, event.process.role)
+                    && let Some(runs) = runs_after(proc_event)
+                {
+                    self.spans.on_node(seconds_since(origin, at), name, runs);
                 }
                 let tone = self.closing_tone(name, proc_event).or_else(|| process_tone(proc_event));
                 tone.map(|tone| (proc_event.to_string(), tone))
@@ -141,6 +144,20 @@ fn describe_program_event(event: &ProgramEvent) -> Option<(String, Tone)> {
     }
 }
 
+fn seconds_since(origin: SimTime, at: SimTime) -> f64 {
+    at.since(origin).0 as f64 / 1e9
+}
+
+/// Returns whether a process runs after an event, or `None` if the event does not change that.
+fn runs_after(event: &ProcEvent) -> Option<bool> {
+    use ProcEvent::*;
+    match event {
+        Started { .. } | Resumed => Some(true),
+        Killed | Exited { .. } | Halted { .. } | PowerLost { .. } | OpenFailed { .. } | Paused => Some(false),
+        Running | AskedToStop | Wiped | Restored { .. } => None,
+    }
+}
+
 /// Returns `None` if the event gets no entry.
 fn process_tone(event: &ProcEvent) -> Option<Tone> {
     match event {
@@ -156,9 +173,15 @@ fn process_tone(event: &ProcEvent) -> Option<Tone> {
 impl Timeline {
     pub(super) fn new(scenario: &Scenario) -> Timeline {
         let programs = scenario.programs().flat_map(|(client, _)| client.processes());
+        let mut spans = Spans::default();
+        for cluster in scenario.clusters() {
+            cluster.nodes.iter().for_each(|node| spans.add_node(cluster.id.0, node.id, &node.name));
+        }
+
         Timeline {
             entries: Vec::new(),
-            isr_history: IsrHistory::default(),
+            spans,
+            prefixes: scenario.clusters().map(|cluster| cluster.qualify("")).collect(),
             origin: None,
             coordinator_keys: CoordinatorKeys::new(scenario),
             coordinated: SortedSet::new(),
@@ -272,6 +295,26 @@ impl Timeline {
         Some(self.entries.len() - 1)
     }
 
+    /// Records a change of a partition from one state to another.
+    pub(super) fn add_span(
+        &mut self,
+        at: SimTime,
+        cluster: ClusterId,
+        partition: &TopicPartition,
+        states: [&PartitionState; 2],
+    ) {
+        let Some(origin) = self.origin.filter(|_| !wire::topic_name::is_internal(&partition.topic)) else {
+            return;
+        };
+        let name = format!("{}{partition}", self.prefixes[usize::from(cluster.0)]);
+        let states = states.map(|it| Leadership {
+            leader: it.leader,
+            isr: it.isr.clone(),
+            replicas: it.replicas.clone(),
+        });
+        self.spans.on_partition(seconds_since(origin, at), cluster.0, name, states);
+    }
+
     fn push_node_event(&mut self, observed: &Observed<'_>, event: &Event) {
         let (at, name) = (observed.sim_event.at, &*observed.process.name);
         if let Event::CoordinatorLoaded { partition, .. } = event
@@ -290,10 +333,8 @@ impl Timeline {
         if narrator::event_name(event).is_none() {
             return;
         }
-        if let Event::PartitionChanged { partition, before: Some(before), after, .. } = event
-            && self.origin.is_some()
-        {
-            self.isr_history.on_partition(at, partition, before, after);
+        if let Event::PartitionChanged { partition, before: Some(before), after, .. } = event {
+            self.add_span(at, observed.process.cluster, partition, [before, after]);
         }
         if let Some((partition, reason)) = narrator::internal_change(event) {
             self.add_internal_change(narrator::entry_kind(event), at, name, partition, reason);

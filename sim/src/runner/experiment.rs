@@ -86,7 +86,7 @@ pub struct ExecutedStep {
     /// Its name on the command line: `3`, `3.1#2` in the second round of a `repeat`, or `3/2` for the second part of
     /// a `roll` or of `chaos`.
     pub name: String,
-    /// The step as the end of a chain of causes.
+    /// The step as a proof names it.
     pub cause: Cause,
     /// The processes that each of its targets selected.
     pub targets: Vec<(Target, Vec<String>)>,

@@ -50,7 +50,6 @@ use world::{DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 
 use crate::build::BuildError;
 use crate::observer::recording::Recording;
-pub use account::Mismatch;
 pub use census::CensusEntry;
 pub use checkpoint::{Checkpoint, StepCheckpoint};
 use environment::apache;
@@ -173,12 +172,8 @@ pub struct Outcome {
     pub failure: Option<RunFailure>,
     /// A failure after the last step that [`RunOptions::ignore_failed_expectations`] has suppressed.
     pub ignored_failure: Option<RunFailure>,
-    /// Decides the verdict unless the run has a `failure`.
-    pub mismatch: Option<Mismatch>,
     /// The conditions that the cluster was still waiting for, if an expectation or a liveness check failed.
     pub waits: Vec<String>,
-    /// Whether the only reason for a failed verdict is a client that made no progress.
-    pub only_lacks_progress: bool,
 }
 
 /// The reason why a run has no report.
@@ -321,7 +316,6 @@ fn outcome(
     runner.focus_film_on_invariant(&report);
     let (trace, traced_calls) = trace_lines(&mut world);
 
-    let mismatch = report.mismatch().cloned();
     runner.replay.log.add_requests(&world);
     runner.replay.log.lacks_violation = report.lacks_violation();
     Outcome {
@@ -340,8 +334,6 @@ fn outcome(
         origin: runner.observer.origin,
         findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),
         waits: if is_stuck { runner.pending_in_all_clusters(&world) } else { Vec::new() },
-        only_lacks_progress: result.is_ok() && !runner.stalled_clients.is_empty() && mismatch.is_none(),
-        mismatch,
         steps: std::mem::take(&mut runner.replay.log),
         checkpoints: std::mem::take(&mut runner.checkpoint.taken),
         failure: result.err(),

@@ -3,7 +3,7 @@
 use account::{Cause, Unsettled};
 use checkers::suite::Checkers;
 use history::ClusterState;
-use history::outage::{Awaited, RunView};
+use history::wait::{Awaited, RunView};
 use scenario::{ClusterId, Scenario};
 use world::{ProcId, SimTime, World};
 
@@ -35,7 +35,7 @@ impl ScenarioRunner {
         self.observer.outages = outages;
     }
 
-    /// Finds the causes of a failure, which is that the selected cluster has not reached these states. Returns the failure.
+    /// Records what keeps the selected cluster from these states, which is why the run fails. Returns the failure.
     pub(super) fn explain_failure(
         &mut self,
         probe: &impl ClusterProbe,
@@ -79,11 +79,10 @@ impl ScenarioRunner {
             .then(|| unseen.describe(program, self.observer.origin))
     }
 
-    /// Converts the times of steps to those of the report.
+    /// Converts the onsets of conditions to the times of the report.
     fn since_origin(&self, mut causes: Vec<Cause>) -> Vec<Cause> {
-        for step in causes.iter_mut().filter_map(|cause| cause.step.as_mut()) {
-            step.at_seconds = history::run::step_seconds_since(self.observer.origin, step.at_seconds);
-        }
+        let origin = self.observer.origin.0 as f64 / 1e9;
+        causes.iter_mut().flat_map(|cause| &mut cause.onsets).for_each(|onset| *onset -= origin);
         causes
     }
 }

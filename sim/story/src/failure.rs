@@ -25,8 +25,6 @@ pub(crate) struct Failure {
     pub at: Micros,
     /// Replaces the subject's own headline from `at` until this time.
     pub headline: Option<(Headline, Micros)>,
-    /// The index of the violation that it is.
-    pub violation: Option<usize>,
 }
 
 /// Returns the moment of a finding, and the subject that shows it, if any does.
@@ -109,7 +107,7 @@ impl Failure {
     }
 
     fn new(subject: Subject, at: Micros) -> Failure {
-        Failure { subject, at, headline: None, violation: None }
+        Failure { subject, at, headline: None }
     }
 
     /// Sets a headline that holds until the subject's next turn.
@@ -274,8 +272,7 @@ impl Failure {
             None => fallback()?,
         };
         let [warning, detail] = headline::violation_claims(found);
-        let failure = Failure::new(subject, found.moment()).saying(run, warning, [detail]);
-        Some(Failure { violation: Some(index), ..failure })
+        Some(Failure::new(subject, found.moment()).saying(run, warning, [detail]))
     }
 }
 

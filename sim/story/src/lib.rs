@@ -1,11 +1,11 @@
-//! Writes the story of a run for its film: headlines, turning points, stops and chains of causes.
+//! Writes the story of a run for its film: headlines, turning points and stops.
 //!
 //! They are derived here once, and stored in the film. The page looks them up; the SVG and the terminal call this crate.
 //! Start reading at [`Story`].
 //!
 //! 1. [`run`] reconstructs the state over time from the film's [`Document`], so a film of an earlier build gets a story too.
 //! 2. `headline` selects a [`Claim`] only where that state shows it. There is no fallback: what the film does not tell is
-//!    not said. `text` words the claims, and `why` builds the chains.
+//!    not said. `text` words the claims.
 //! 3. `failure` gives each finding its subject and its moment. A failed run opens at the first.
 //! 4. `stored` writes the result.
 //!
@@ -22,10 +22,9 @@ pub mod spans;
 mod stored;
 mod subject;
 mod text;
-mod why;
 pub mod words;
 
-use account::{Answer, ReplicaPhase, RibbonRow, RunReport};
+use account::{Answer, RunReport};
 use history::film::Film;
 use history::film::document::FilmMetadata;
 use history::film::format::Document;
@@ -38,10 +37,9 @@ pub use finding_text::{Mark, Row};
 pub use headline::Headline;
 use headline::{Narrator, Point};
 pub use run::Reason;
-use run::{ReplicaState, Run, Status};
+use run::Run;
 use spans::Micros;
 pub use subject::Subject;
-pub use why::{Chain, Dated};
 
 /// The statements about a run.
 #[derive(Debug)]
@@ -53,24 +51,39 @@ pub struct Story {
 /// Writes a film with its story: one JSON object on one line.
 pub fn film_to_json(film: &Film, metadata: &FilmMetadata<'_>) -> String {
     let document = film.document(metadata);
-    with_story(document.to_json(), &Story::of_own(document))
+    let mut text = document.to_json();
+    let story = Story::of_own(document);
+
+    insert(&mut text, "story", &story.to_json());
+    insert(&mut text, "replica_states", &story.replica_states_to_json());
+    text
 }
 
-/// Adds the story to the text of a film that has none.
-pub fn add_to(film: String) -> Result<String, FilmError> {
+/// Adds to the text of an earlier build's film what that build has not derived.
+pub fn add_to(mut film: String) -> Result<String, FilmError> {
     let document = Document::parse(&film)?;
-    if document.story.is_some() {
+    let has_story = document.story.is_some();
+    let has_states = document.replica_states.is_some();
+    if has_story && has_states {
         return Ok(film);
     }
-    Ok(with_story(film, &Story::new(Run::read(document)?)))
+
+    let story = Story::new(Run::read(document)?);
+
+    if !has_story {
+        insert(&mut film, "story", &story.to_json());
+    }
+    if !has_states {
+        insert(&mut film, "replica_states", &story.replica_states_to_json());
+    }
+    Ok(film)
 }
 
-fn with_story(mut film: String, story: &Story) -> String {
-    // A film's last key is `complete`. One that a tool has rewritten gets the story at its end.
+fn insert(film: &mut String, key: &str, value: &str) {
+    // A film's last key is `complete`. One that a tool has rewritten gets the key at its end.
     let end = film.trim_end().len() - 1;
     let at = film[..end].strip_suffix(",\"complete\":true").map_or(end, str::len);
-    film.insert_str(at, &format!(",\"story\":{}", story.to_json()));
-    film
+    film.insert_str(at, &format!(",\"{key}\":{value}"));
 }
 
 impl Story {
@@ -183,50 +196,14 @@ impl Story {
     pub fn answer(&self) -> Option<Answer> {
         self.run.created_partitions().next()?;
         let (subject, at) = self.opening()?;
-        let (told, seconds) = (self.told(subject), |at: Micros| at as f64 / 1e6);
-        let [summary, warning, detail] = told.headline(at).texts(&self.run, at);
-        let chain = told.chains().into_iter().rfind(|chain| chain.from <= at);
-        let ribbon = match subject {
-            Subject::Isr(index) | Subject::Logs(index) => {
-                let partition = &self.run.partitions[index];
-                let row = |id: &i32| RibbonRow {
-                    name: self.run.node_name(&partition.cluster, *id),
-                    spans: self
-                        .run
-                        .replica_states(partition, *id)
-                        .iter()
-                        .map(|it| (seconds(it.from), phase(it.value)))
-                        .collect(),
-                };
-                partition.brokers.iter().map(row).collect()
-            }
-            _ => Vec::new(),
-        };
+        let [summary, warning, detail] = self.told(subject).headline(at).texts(&self.run, at);
         Some(Answer {
-            at_seconds: seconds(at),
+            at_seconds: at as f64 / 1e6,
             subject: self.name(subject),
             headline: format!("{summary} {warning}").trim().to_owned(),
             detail,
-            because: chain
-                .into_iter()
-                .flat_map(|chain| chain.links)
-                .map(|it| format!("{} ({})", it.cause.text, it.when()))
-                .collect(),
             outcome: self.outcome_sentences(),
-            ribbon,
-            end_seconds: seconds(self.run.end),
         })
-    }
-}
-
-fn phase(state: ReplicaState) -> ReplicaPhase {
-    match (state.is_replica, state.status == Status::Running, state.in_sync) {
-        (false, ..) => ReplicaPhase::Absent,
-        (_, false, true) => ReplicaPhase::DownInSync,
-        (_, false, false) => ReplicaPhase::Down,
-        _ if state.leads => ReplicaPhase::Leader,
-        (_, true, true) => ReplicaPhase::InSync,
-        (_, true, false) => ReplicaPhase::Out,
     }
 }
 
@@ -292,16 +269,6 @@ impl Told<'_> {
     /// Returns true if the time should get more room on the axis.
     pub fn is_abnormal(&self, at: Micros) -> bool {
         self.narrator.is_abnormal(at)
-    }
-
-    pub fn chains(&self) -> Vec<Chain> {
-        let mut chains = why::chains(self.run, self.subject);
-        if let Some(chain) = self.failure.and_then(|it| why::violation_chain(self.run, it.violation?, it.at))
-        {
-            chains.retain(|other| other.from != chain.from);
-            chains.insert(chains.partition_point(|other| other.from < chain.from), chain);
-        }
-        chains
     }
 
     /// Returns the time at which the subject's picture opens: the failure of the run, or else its most important point.

@@ -1,4 +1,4 @@
-//! The key `story` of a film. `page/src/film/story.ts` describes and reads it.
+//! The keys `story` and `replica_states` of a film. `page/src/film/story.ts` describes them.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,9 @@ use serde::Serialize;
 use crate::claim::Claim;
 use crate::curve::Count;
 use crate::finding_text::Mark;
-use crate::run::{Lane, Owner};
+use crate::run::{Lane, Owner, Partition};
 use crate::spans::Micros;
 use crate::text::Part;
-use crate::why::Dated;
 use crate::{Story, Subject, failure};
 
 #[derive(Serialize)]
@@ -23,7 +22,6 @@ struct Stored {
     places: Vec<Place>,
     claims: Vec<StoredClaim>,
     curves: BTreeMap<usize, StoredCurve>,
-    causes: Vec<StoredCause>,
     outcome: Vec<String>,
     notes: Vec<Note>,
 }
@@ -44,7 +42,6 @@ struct StoredSubject {
     /// The times at which the state becomes abnormal and normal, alternately.
     abnormal: Vec<Micros>,
     headlines: Vec<StoredHeadline>,
-    chains: Vec<StoredChain>,
     #[serde(skip_serializing_if = "Option::is_none")]
     lag: Option<Count>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -93,26 +90,6 @@ struct StoredHeadline {
     detail: Vec<usize>,
 }
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct StoredCause {
-    at: Micros,
-    word: String,
-    when: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fact: Option<usize>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    further: bool,
-}
-
-#[derive(Serialize)]
-struct StoredChain {
-    from: Micros,
-    title: String,
-    links: Vec<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    proof: Option<String>,
-}
-
 #[derive(Serialize)]
 struct StoredClaim {
     #[serde(flatten)]
@@ -148,13 +125,11 @@ struct Note {
     until: Option<Micros>,
 }
 
-/// Stores each claim and each cause once, and of each curve the parts that are used.
+/// Stores each claim once, and of each curve the parts that are used.
 #[derive(Default)]
 struct Tables {
     claims: Vec<StoredClaim>,
     claim_indexes: BTreeMap<String, usize>,
-    causes: Vec<StoredCause>,
-    cause_indexes: BTreeMap<StoredCause, usize>,
     used: BTreeMap<usize, Vec<(Micros, Micros)>>,
 }
 
@@ -172,18 +147,22 @@ impl Tables {
         }
         index
     }
-
-    fn cause(&mut self, link: Dated) -> usize {
-        let Dated { at, fact, is_further: further, .. } = link;
-        let cause = StoredCause { at, when: link.when(), word: link.cause.text, fact, further };
-        *self.cause_indexes.entry(cause.clone()).or_insert_with(|| {
-            self.causes.push(cause);
-            self.causes.len() - 1
-        })
-    }
 }
 
 impl Story {
+    /// Returns the value of the key `replica_states`: for each partition and each of its brokers, every state with its start.
+    pub(crate) fn replica_states_to_json(&self) -> String {
+        let of_partition = |partition: &Partition| {
+            let of_broker = |broker: &i32| {
+                let spans = self.run.replica_states(partition, *broker).into_iter();
+                (*broker, Vec::from_iter(spans.map(|span| (span.from, span.value.status, span.value.role()))))
+            };
+            BTreeMap::from_iter(partition.brokers.iter().map(of_broker))
+        };
+        let states = Vec::from_iter(self.run.partitions.iter().map(of_partition));
+        serde_json::to_string(&states).expect("the keys are integers")
+    }
+
     /// Returns the value of the key `story`.
     pub(crate) fn to_json(&self) -> String {
         let mut tables = Tables::default();
@@ -200,7 +179,6 @@ impl Story {
                 .map(|(curve, used)| (curve, self.store_curve(curve, used)))
                 .collect(),
             claims: tables.claims,
-            causes: tables.causes,
             outcome: self.outcome_sentences(),
             notes: self.notes(),
         };
@@ -227,13 +205,6 @@ impl Story {
             }
         });
         let headlines = headlines.collect();
-        let chains = told.chains().into_iter().map(|chain| StoredChain {
-            from: chain.from,
-            title: chain.title,
-            proof: chain.proof,
-            links: chain.links.into_iter().map(|cause| tables.cause(cause)).collect(),
-        });
-        let chains = chains.collect();
         let (turns, mut abnormal) = (told.turns(), Vec::new());
         for at in &turns {
             if told.is_abnormal(*at) != (abnormal.len() % 2 == 1) {
@@ -260,7 +231,6 @@ impl Story {
             stops,
             abnormal,
             headlines,
-            chains,
             lag,
             owners: owners.collect(),
             lane: match subject {

@@ -260,7 +260,7 @@ fn claims_are_true_during_chaos() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_cut_and_a_setting_are_causes_of_a_loss() {
+fn a_headline_counts_the_records_that_a_cut_keeps_from_the_followers() {
     let story = lab("acks-1-loses");
     assert_eq!(
         headline(&story, "isr:purchases-0", 9.99),
@@ -268,24 +268,6 @@ fn a_cut_and_a_setting_are_causes_of_a_loss() {
          watermark is 500."
     );
     assert!(story.told(Subject::Isr(0)).stops().contains(&5_000_000));
-    let because = story.answer().unwrap().because.join(", ");
-    for cause in [
-        "broker-1 fenced",
-        "broker-1 killed",
-        "cut broker-1 | broker-2, broker-3",
-        "acks=1 (setting of shop)",
-    ] {
-        assert!(because.contains(cause), "{cause} is not in {because}");
-    }
-}
-
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn a_change_of_the_isr_is_not_told_as_an_election() {
-    let story = lab("slow-follower");
-    let chains = story.told(Subject::Isr(0)).chains();
-    assert!(chains.iter().all(|chain| chain.title != "Why did the leader change?"), "{chains:?}");
-    assert!(story.answer().unwrap().because.last().unwrap().starts_with("cut "));
 }
 
 fn old_film() -> String {
@@ -368,11 +350,4 @@ fn a_damaged_film_is_refused_or_told_but_never_panics() {
         refused += usize::from(story::add_to(damaged).is_err());
     }
     assert!((1..40).contains(&refused), "{refused}");
-}
-
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn the_commit_is_a_cause_of_messages_that_were_never_processed() {
-    let because = lab("at-most-once").answer().unwrap().because;
-    assert!(because.iter().any(|cause| cause.contains("committed before processing")), "{because:?}");
 }

@@ -13,7 +13,7 @@ mod moments;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use account::{InvariantKind, InvariantOutcome, InvariantStatus};
+use account::{InvariantKind, InvariantOutcome, OutcomeKind};
 use rayon::prelude::*;
 use serde_json::{Value, json};
 use sim::runner::{self, Outcome, RunOptions};
@@ -29,7 +29,7 @@ const NANOS_PER_MS: i64 = 1_000_000;
 const MAX_WORK_NANOS: i64 = NANOS_PER_MS;
 
 /// An outcome, and its time in nanoseconds if it has one.
-type Ruling = (InvariantStatus, Option<i64>);
+type Ruling = (OutcomeKind, Option<i64>);
 
 /// Returns the ruling, and whether the steps end within a grace. They end at `end`.
 fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> (Ruling, bool) {
@@ -41,16 +41,16 @@ fn judge(invariant: &Invariant, moments: &[Moment<'_>], end: i64) -> (Ruling, bo
     let is_measured =
         |moment: &Moment<'_>| partitions.iter().any(|it| holds(invariant, *it, moment).is_some());
     let Some(begin) = moments.iter().position(|moment| moment.at <= end && is_measured(moment)) else {
-        return ((InvariantStatus::NeverMeasured, None), false);
+        return ((OutcomeKind::NeverMeasured, None), false);
     };
 
     let first =
         partitions.iter().filter_map(|it| first_decision(invariant, *it, &moments[begin..], end)).min();
     let status = match (invariant.kind, first) {
-        (InvariantKind::Sometimes, Some(_)) => InvariantStatus::Reached,
-        (InvariantKind::Sometimes, None) => InvariantStatus::NotReached,
-        (_, Some(_)) => InvariantStatus::Broken,
-        (_, None) => InvariantStatus::Held,
+        (InvariantKind::Sometimes, Some(_)) => OutcomeKind::Reached,
+        (InvariantKind::Sometimes, None) => OutcomeKind::NotReached,
+        (_, Some(_)) => OutcomeKind::Broken,
+        (_, None) => OutcomeKind::Held,
     };
 
     let last = moments.iter().rfind(|moment| moment.at <= end).unwrap();
@@ -167,7 +167,7 @@ fn invariants_agree_with_the_film() {
     let draws = crate::judged_draws::selected("INVARIANT_DRAWS", DEFAULT_DRAWS, FULL_DRAWS);
     let all: Vec<Comparison> = draws.clone().into_par_iter().flat_map_iter(compare).collect();
 
-    let mut totals: BTreeMap<InvariantStatus, usize> = BTreeMap::new();
+    let mut totals: BTreeMap<OutcomeKind, usize> = BTreeMap::new();
     all.iter().for_each(|it| *totals.entry(it.judged.0).or_default() += 1);
     println!("{totals:?}");
 
@@ -179,7 +179,7 @@ fn invariants_agree_with_the_film() {
 
     // Agreement shows little about a field that never holds, or is only ever broken from the start.
     if draws.end - draws.start >= DEFAULT_DRAWS {
-        for status in [InvariantStatus::Held, InvariantStatus::Broken] {
+        for status in [OutcomeKind::Held, OutcomeKind::Broken] {
             let matching = all.iter().filter(|it| it.judged.0 == status && it.judged.1 != Some(0));
             let fields: BTreeSet<&str> = matching.map(|it| it.invariant.conditions[0].0.key()).collect();
             assert_eq!(fields.len(), Field::COUNT, "{status:?}: only {fields:?}");

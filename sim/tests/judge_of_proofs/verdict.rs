@@ -18,7 +18,6 @@ const ORDER: &str = "the proof does not lead with its last fault";
 const TRIGGER: &str = "a fault is said only to set an outage off";
 const RECURS: &str = "the count with later faults is wrong";
 const OTHERS: &str = "the count of other messages is wrong";
-const CLEARED: &str = "a chain blames a step without which the outage is the same";
 const WORDING: &str = "an unmet expectation reads as if its symptom happened";
 const EXPERIMENT: &str = "a listed experiment has another result";
 const SILENT: &str = "there is no proof, and no word of why";
@@ -166,22 +165,6 @@ impl Case<'_> {
             self.judgement.undecided.push(Undecided::AdmittedGap);
         } else {
             self.judge_completeness(&(&faults - &mentioned), &mentioned);
-            self.judge_chains(&(&faults - &mentioned));
-        }
-    }
-
-    /// A chain may end at a fault that the proof passes over only if the outage is shorter without those faults.
-    fn judge_chains(&mut self, passed_over: &Steps) {
-        let Symptom::Outage(outage) = self.symptom else { return };
-        let phases = list(&outage["other_phases"]).iter().chain([outage]);
-        for phase in phases.filter(|phase| number(&phase["seconds"]) > 2.0 * TOLERANCE) {
-            let step = list(&phase["causes"]).last().and_then(|root| root["step"]["index"].as_u64());
-            if step.is_some_and(|step| passed_over.contains(&(step as usize))) {
-                self.require(CLEARED, passed_over, |left| {
-                    left.amount < number(&outage["seconds"]) - TOLERANCE
-                });
-                self.judgement.checked.push("a fault that prolongs an outage");
-            }
         }
     }
 

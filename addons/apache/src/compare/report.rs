@@ -9,7 +9,7 @@ use account::ledger::{Account, Balance, LedgerReport, Reader, Unread};
 use account::scope::{IdleClient, Scope, Unapplied, UnappliedFault};
 use account::{
     ClientReport, CommandOutput, CopyCounts, DeliveryReport, FailoverReads, FailoverReport, GroupFailover,
-    GroupReport, InvariantReport, InvariantStatus, MirrorReport, OutageKind, OutageReport, PartitionReport,
+    GroupReport, InvariantReport, MirrorReport, OutageKind, OutageReport, OutcomeKind, PartitionReport,
     ProgramReport, RunReport, StepReport, VerbKind, ViolationReport,
 };
 use scenario::Checker;
@@ -48,7 +48,8 @@ impl Outcomes {
             reproduce: _,
             schedule: _,
             // The film has the same changes of partitions.
-            ribbon: _,
+            spans: _,
+            pictured: _,
             // These are left out.
             unsettled: _,
             proof: _,
@@ -216,14 +217,14 @@ impl Outcomes {
 
         let subject = format!("the {}", account::invariant_title(name, 0));
         let status = match invariant.status() {
-            InvariantStatus::Held => "held",
-            InvariantStatus::Broken => "broken",
-            InvariantStatus::NeverMeasured => "never measured",
-            InvariantStatus::Undecided => "undecided",
-            InvariantStatus::Reached => "reached",
-            InvariantStatus::NotReached => "not reached",
+            OutcomeKind::Held => "held",
+            OutcomeKind::Broken => "broken",
+            OutcomeKind::NeverMeasured => "never measured",
+            OutcomeKind::Undecided => "undecided",
+            OutcomeKind::Reached => "reached",
+            OutcomeKind::NotReached => "not reached",
         };
-        if invariant.status() == InvariantStatus::Broken {
+        if invariant.status() == OutcomeKind::Broken {
             self.result.insert(format!("a violation of {subject}"));
         }
         self.set(Section::Verdict.facts(subject), status, &invariant.result());

@@ -25,15 +25,7 @@ pub fn rows(partition: &Partition) -> Vec<i32> {
 }
 
 fn state_label(state: ReplicaState) -> &'static str {
-    match state {
-        ReplicaState { is_replica: false, .. } => "no replica",
-        ReplicaState { status, .. } if status != Status::Running => status.label(),
-        ReplicaState { leads: true, .. } => "leader",
-        ReplicaState { in_sync: true, .. } => "in sync",
-        ReplicaState { eligible: true, .. } => "out, may lead",
-        ReplicaState { fresh: true, .. } => "catching up",
-        _ => "out",
-    }
+    if state.is_replica && state.status != Status::Running { state.status.label() } else { state.role() }
 }
 
 /// Draws the ribbon and the names of its brokers.

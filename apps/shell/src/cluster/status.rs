@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use account::{CausingStep, EntryKind, TimelineEntry, Tone};
+use account::{EntryKind, TimelineEntry, Tone, VerbKind};
 use reports::condense::{self, MAX_PARTITIONS};
 use sim::runner::environment::view::SimView;
 use sim::runner::steps::evaluate::View;
@@ -146,13 +146,25 @@ fn is_change(entry: &TimelineEntry) -> bool {
     matches!(entry.kind, EntryKind::Partition { changes_leader_or_isr: true, .. })
 }
 
-/// Returns the index of the step behind the last change, among the `earlier` entries of the timeline.
-fn causing_step(lab: &Lab, earlier: &[TimelineEntry]) -> Option<usize> {
-    let observer = &lab.view()?.runner.observer;
-    let cause = observer.outages.history.behind_last_change()?;
-    let at_seconds = cause.step?.at_seconds - observer.origin.0 as f64 / 1e9;
-    let is_then = |entry: &TimelineEntry| (entry.at_seconds - at_seconds).abs() < CausingStep::ROUNDING;
-    earlier.iter().rposition(|entry| is_then(entry) && entry.text == cause.text)
+/// Returns the indexes of the last steps among some entries of the timeline that can have changed the cluster. These are
+/// the steps since its last change, or else the one before that. A command counts only if it is the last thing that was
+/// done, since most only read.
+fn last_actions(earlier: &[TimelineEntry]) -> Vec<usize> {
+    const MAX_SHOWN: usize = 3;
+
+    let last_step = earlier.iter().rposition(|entry| entry.tone == Tone::Step);
+    let mut actions = (0..earlier.len()).rev().filter(|index| match earlier[*index].kind {
+        EntryKind::Step(VerbKind::Command) => Some(*index) == last_step,
+        EntryKind::Step(verb) => history::RunHistory::keeps(verb),
+        _ => false,
+    });
+
+    let previous_change = earlier.iter().rposition(is_change);
+    let last = actions.next();
+    last.into_iter()
+        .chain(actions.take_while(|index| Some(*index) > previous_change))
+        .take(MAX_SHOWN)
+        .collect()
 }
 
 /// Renders the output of `why`: the last change of the cluster, and the outages of clients that are open or ended last.
@@ -165,19 +177,20 @@ pub fn why(lab: &Lab) -> String {
     last_change(lab) + &reports::terminal::render_outages(&outages)
 }
 
-/// Renders the last leader or ISR change and the events that led to it.
+/// Renders the last leader or ISR change from the last steps before it on.
 fn last_change(lab: &Lab) -> String {
     let all = lab.timeline();
     let Some(last) = all.iter().rposition(is_change) else {
         return "no leader or ISR has changed yet\n".to_owned();
     };
     let at = all[last].at_seconds;
-    // Simultaneous changes share a cause, which precedes the first of them.
+    // Simultaneous changes belong together.
     let first = all[..=last]
         .iter()
         .position(|entry| is_change(entry) && entry.at_seconds >= at - 0.001)
         .unwrap_or(last);
-    let start = causing_step(lab, &all[..first]).unwrap_or(first);
+    let actions = last_actions(&all[..first]);
+    let start = actions.last().copied().unwrap_or(first);
     // The controller logs the fencing after the partition changes that result from it.
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
     let mut printed = SortedSet::new();
@@ -193,7 +206,7 @@ fn last_change(lab: &Lab) -> String {
             continue;
         }
         let is_step = entry.tone == Tone::Step;
-        let is_relevant = index == 0
+        let is_relevant = actions.contains(&(start + index))
             || is_change(entry)
             || matches!(entry.kind, EntryKind::Node(_) | EntryKind::Partition { cause: Some(_), .. });
         if !is_relevant || !printed.insert((entry.at_seconds.to_bits(), entry.text.clone())) {

@@ -80,9 +80,9 @@ impl Totals {
         let unexplained: usize = self.unexplained.values().map(|(count, _)| count).sum();
         let all = self.long_outages;
         let seconds = findings::LONG_OUTAGE_SECONDS;
-        let mut page = format!("outages of over {seconds} s: {all}, without a cause: {unexplained}\n");
+        let mut page = format!("outages of over {seconds} s: {all}, with an unknown wait: {unexplained}\n");
         for (seed, (count, first)) in self.unexplained.iter().take(MAX_SEEDS) {
-            let text = format!("seed {seed}, {count} without a cause: {first}");
+            let text = format!("seed {seed}, {count} with an unknown wait: {first}");
             let options = textwrap::Options::new(WIDTH).initial_indent("  ").subsequent_indent("    ");
             let _ = writeln!(page, "{}", textwrap::fill(&text, options));
         }

@@ -1,18 +1,14 @@
-//! The kinds of links in a chain of causes.
+//! The kinds of conditions for which something can wait.
 
 /// The kind of a [`Cause`](super::Cause). Its name in snake case is part of the JSON formats, and must not change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum CauseKind {
-    /// Ends a chain whose reason was not found.
+    /// Nothing was found that holds the client up.
     #[default]
     Unknown,
     /// A step of the scenario.
     Step,
-    /// A fact of a film, in its story.
-    Event,
-    /// A setting that allows what has happened, in a story.
-    Setting,
 
     // --- a client and its connections
     Backoff,
@@ -54,7 +50,6 @@ pub enum CauseKind {
     FetchMinBytes,
     FirstPosition,
     FollowerRead,
-    LateReader,
     LogShorter,
     LongFetch,
     OffsetReset,
@@ -64,20 +59,16 @@ pub enum CauseKind {
     Retention,
     SlowRecord,
     TooSlow,
-    UncleanElection,
 
     // --- groups
     AbandonedMember,
     AssignmentInterval,
-    CoordinatorMoved,
     CoordinatorUnknown,
     InitialRebalanceDelay,
     LongPoll,
     MemberBusy,
-    MemberJoined,
     MemberLeft,
     MemberSession,
-    MemberUnknown,
     NewPartition,
     NoCommittedOffset,
     NoCoordinator,
@@ -89,7 +80,6 @@ pub enum CauseKind {
     Rebalance,
     RebalanceHeartbeat,
     RevocationCommit,
-    TopicsChanged,
     Unverified,
     WrongClock,
 
@@ -98,7 +88,6 @@ pub enum CauseKind {
     ForgottenTransaction,
     HangingTransaction,
     Markers,
-    MirrorTransaction,
     NoTransactionCoordinator,
     OffsetCommit,
     OpenTransaction,
@@ -151,15 +140,11 @@ pub enum CauseKind {
     TooFewBrokers,
 
     // --- processes and nodes
-    AdminClient,
     AwaitsController,
     Down,
-    EndOfRun,
     Exited,
     Fenced,
     LogDirOffline,
-    NewDisk,
-    NewSettings,
     NotStarted,
     OldSession,
     Paused,
@@ -181,22 +166,16 @@ pub enum CauseKind {
     Bandwidth,
     BusyNode,
     Cut,
+    DiskFault,
     DiskFull,
     IdleTimeout,
     LogRecovery,
     OldAddress,
     Reassignment,
-    RecoveryRestarted,
     SlowDisk,
     SlowLink,
     Unresolved,
     WrongAddress,
-
-    // --- faults that have ended
-    DiskFault,
-    WasCut,
-    WasDown,
-    WasPaused,
 }
 
 impl CauseKind {

@@ -1,4 +1,4 @@
-//! Why something happened: the chain of causes behind it.
+//! What something has waited for, and the steps that reruns have shown to cause that.
 
 mod kind;
 
@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 pub use kind::CauseKind;
 
-/// A link in the chain of causes.
+/// A condition that something has waited for, or a step of the scenario.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Cause {
     pub kind: CauseKind,
@@ -19,14 +19,15 @@ pub struct Cause {
     pub nodes: Vec<String>,
     /// How many replicas or voters there are, and how many are needed.
     pub shortfall: Option<(usize, usize)>,
+    /// The seconds at which the condition began: one for each process that `text` lists, if they are known. It is in no
+    /// output, and tells reruns which steps to try first.
+    pub onsets: Vec<f64>,
     /// The step that it is.
     pub step: Option<CausingStep>,
-    /// The setting that decides it.
+    /// The timer or the limit that it has met.
     pub setting: Option<Setting>,
     /// True if the same seed has run with another value of `setting`, and the outage was as long.
     pub is_setting_refuted: bool,
-    /// True for a step that is in a [`Proof`](crate::Proof). Any other step is only a likely cause.
-    pub is_proved: bool,
 }
 
 impl Cause {
@@ -34,20 +35,9 @@ impl Cause {
         self.kind == CauseKind::Unknown
     }
 
-    /// Returns true if a chain may end with this cause.
-    pub fn is_root(&self) -> bool {
-        self.step.is_some() || self.setting.is_some()
-    }
-
-    /// Returns true if both causes are one step. The parts of a roll share their label, and often their time.
-    pub fn is_same_step(&self, other: &Cause) -> bool {
-        self.text == other.text
-            && self.step.as_ref().zip(other.step.as_ref()).is_some_and(|(a, b)| a.is_at(b))
-    }
-
-    /// Returns true if two causes differ only in their figures, partitions and processes.
+    /// Returns true if two conditions differ only in their figures and partitions.
     pub fn is_like(&self, other: &Cause) -> bool {
-        (self.kind, &self.step, &self.setting) == (other.kind, &other.step, &other.setting)
+        (self.kind, &self.onsets, &self.setting) == (other.kind, &other.onsets, &other.setting)
     }
 }
 
@@ -69,6 +59,10 @@ impl Setting {
         Setting { name: name.into(), value: None }
     }
 
+    pub fn is(&self, value: &str) -> bool {
+        self.value.as_deref() == Some(value)
+    }
+
     /// Returns the value, if it is a number.
     pub fn number<N: FromStr>(&self) -> Option<N> {
         self.value.as_ref()?.parse().ok()
@@ -84,7 +78,7 @@ impl fmt::Display for Setting {
     }
 }
 
-/// The step at which a chain of causes ends.
+/// The place and the time of an executed step.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct CausingStep {
     /// Index in the file's list of steps.
@@ -100,8 +94,7 @@ impl CausingStep {
     /// The seconds by which two conversions of one instant can differ.
     pub const ROUNDING: f64 = 1e-6;
 
-    /// Returns true if both have the same label and time.
-    pub fn is_at(&self, other: &CausingStep) -> bool {
-        self.label == other.label && (self.at_seconds - other.at_seconds).abs() < CausingStep::ROUNDING
+    pub fn is_at_time(&self, seconds: f64) -> bool {
+        (self.at_seconds - seconds).abs() < CausingStep::ROUNDING
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn finding(report: &RunReport, group: &[&OutageReport]) -> Finding {
         Some(seconds) => format!("For {seconds:.1} s of it, {wait}"),
         None => wait,
     });
-    let others = outage::others(group).map(|others| format!("For the same reason: {others}."));
+    let others = outage::others(group).map(|others| format!("Also: {others}."));
 
     let mut subjects = Vec::from_iter(group.iter().map(|outage| outage::subject(outage)));
     subjects.sort_unstable();

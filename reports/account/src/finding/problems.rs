@@ -1,7 +1,7 @@
 //! The findings of a run's problems that no checker reports, such as an unmet expectation.
 
 use super::{Finding, Severity};
-use crate::{InvariantOutcome, InvariantReport, Mismatch, Problem, ProblemKind, RunReport, Verdict, outage};
+use crate::{InvariantOutcome, InvariantReport, Problem, ProblemKind, RunReport, Verdict, outage};
 
 pub(super) fn findings(report: &RunReport) -> Vec<Finding> {
     let problems = report.unsettled.problems.iter().enumerate();
@@ -26,7 +26,7 @@ pub(super) fn findings(report: &RunReport) -> Vec<Finding> {
 /// Returns the index of the first problem that a finding has, which is its place among the errors.
 pub(super) fn first_of(report: &RunReport, finding: &Finding) -> Option<usize> {
     let is_own =
-        |problem: &Problem| problem.violation().is_some_and(|index| finding.violations.contains(&index));
+        |problem: &Problem| problem.kind.violation().is_some_and(|index| finding.violations.contains(&index));
     finding.problem.or_else(|| report.unsettled.problems.iter().position(is_own))
 }
 
@@ -42,14 +42,14 @@ fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
     };
 
     Some(match problem.kind {
-        ProblemKind::End(Verdict::Interrupted) | ProblemKind::Mismatch(Mismatch::Unexpected(_)) => {
+        ProblemKind::End(Verdict::Interrupted) | ProblemKind::Unexpected(_) => {
             return None;
         }
         ProblemKind::End(verdict @ (Verdict::Expectation | Verdict::Liveness)) => {
             ending(report, bare(verdict))
         }
         ProblemKind::End(verdict) => bare(verdict),
-        ProblemKind::Mismatch(Mismatch::Missing(_) | Mismatch::Loss) => bare(Verdict::Violation),
+        ProblemKind::Missing(_) | ProblemKind::Loss => bare(Verdict::Violation),
         ProblemKind::UnmeasuredInvariant(index) => Finding {
             line: Some(report.invariants[index].line).filter(|line| *line > 0),
             ..bare(Verdict::Expectation)

@@ -4,8 +4,8 @@ use super::*;
 use crate::invariant::Watched;
 use crate::ledger::{Account, Balance};
 use crate::{
-    Cause, CausingStep, ExplanationReport, INVARIANT, InvariantKind, InvariantOutcome, InvariantReport,
-    Mismatch, OutagePhase, OutageReport, Problem, ProblemKind, RemedyReport, ViolationReport,
+    Cause, ExplanationReport, INVARIANT, InvariantKind, InvariantOutcome, InvariantReport, OutagePhase,
+    OutageReport, Problem, ProblemKind, RemedyReport, ViolationReport,
 };
 
 fn violation(name: &str, subject: &str) -> ViolationReport {
@@ -43,7 +43,7 @@ fn with_broken_invariant(watched: Watched) -> RunReport {
     };
 
     let mut report = RunReport { violations: vec![violation(INVARIANT, "bound")], ..RunReport::default() };
-    let kind = ProblemKind::Mismatch(Mismatch::Unexpected(0));
+    let kind = ProblemKind::Unexpected(0);
     report.unsettled.problems.push(Problem { kind, reason: invariant.statement() });
     report.invariants.push(invariant);
     report
@@ -59,20 +59,15 @@ fn with_loss_in(partition: &str) -> RunReport {
 }
 
 fn outage(client: &str, from_seconds: f64, step: usize) -> OutageReport {
+    let text = "t-0 has no leader".to_owned();
     let wait =
-        Cause { kind: crate::CauseKind::NoLeader, text: "t-0 has no leader".to_owned(), ..Cause::default() };
-    let place = CausingStep { index: step, label: format!("step {step}"), ..CausingStep::default() };
-    let suspect = Cause { step: Some(place), text: "kill broker-1".to_owned(), ..Cause::default() };
+        Cause { kind: crate::CauseKind::NoLeader, text, onsets: vec![step as f64], ..Cause::default() };
     OutageReport {
         client: client.to_owned(),
         from_seconds,
         to_seconds: from_seconds + 8.0,
         ended: true,
-        phases: vec![OutagePhase {
-            total_seconds: 8.0,
-            causes: vec![wait, suspect],
-            ..OutagePhase::default()
-        }],
+        phases: vec![OutagePhase { total_seconds: 8.0, causes: vec![wait], ..OutagePhase::default() }],
         ..OutageReport::default()
     }
 }
@@ -122,7 +117,7 @@ fn nothing_is_blamed_or_recommended_without_a_rerun() {
 fn a_loss_that_the_scenario_allows_is_no_part_of_the_error() {
     let violations = ["clicks-0", "orders-0"].map(|partition| violation("lost-write", partition));
     let mut report = RunReport { violations: violations.into(), ..RunReport::default() };
-    let kind = ProblemKind::Mismatch(Mismatch::Unexpected(1));
+    let kind = ProblemKind::Unexpected(1);
     report.unsettled.problems.push(Problem { kind, reason: String::new() });
 
     let kinds =

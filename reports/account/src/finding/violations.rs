@@ -7,8 +7,8 @@ use crate::invariant::Watched;
 use crate::plain::{self, thousands};
 use crate::related::{self, Related};
 use crate::{
-    INVARIANT, InvariantOutcome, InvariantReport, Mismatch, OutageReport, ProblemKind, RunReport,
-    ViolationReport, outage,
+    INVARIANT, InvariantOutcome, InvariantReport, OutageReport, ProblemKind, RunReport, ViolationReport,
+    outage,
 };
 
 /// The seconds after the end of an outage in which a figure over a window, such as a rate, still shows it.
@@ -189,7 +189,7 @@ fn judged(report: &RunReport, Event { mut finding, broken }: Event<'_>) -> Findi
     }
 
     let objection = report.unsettled.problems.iter().find_map(|problem| match problem.kind {
-        ProblemKind::Mismatch(Mismatch::Unexpected(index)) if finding.violations.contains(&index) => {
+        ProblemKind::Unexpected(index) if finding.violations.contains(&index) => {
             Some((&report.violations[index], problem.reason.as_str()))
         }
         _ => None,

@@ -1,17 +1,17 @@
-//! Outages: intervals in which a client was refused, stalled or fell behind, with their causes.
+//! Outages: intervals in which a client was refused, stalled or fell behind, and what it waited for.
 
 mod text;
 
-pub use text::{because, clauses, concerns, describe, grouped, observed, others, proof, subject, summary};
+pub use text::{because, clauses, concerns, describe, grouped, observed, others, subject, summary};
 
-use crate::{Cause, CauseKind, Proof, RemedyReport};
+use crate::{Cause, Proof, RemedyReport, Setting};
 
 /// The number of groups of outages that a report shows in full.
 pub const MAX_SHOWN: usize = 5;
 
 /// Returns true if `part` is more than half of `whole`.
 ///
-/// A report names a link of a chain, an error or the reason under a headline only if it accounts for most of the time or
+/// A report names a wait, an error or the reason under a headline only if it accounts for most of the time or
 /// of the messages that it explains. This function is that rule.
 pub fn is_most(part: u64, whole: u64) -> bool {
     part > whole / 2
@@ -46,7 +46,7 @@ pub struct OutageReport {
     /// The different things that the client waited for, in the order in which they first appeared.
     pub phases: Vec<OutagePhase>,
     pub proof: Option<Proof>,
-    /// The changes with which the same seed was run again: those of the settings that the causes name, whatever their
+    /// The changes with which the same seed was run again: those of the settings that its waits have met, whatever their
     /// result, and then another one that has helped.
     pub tried: Vec<RemedyReport>,
 }
@@ -69,75 +69,52 @@ impl OutageReport {
         self.failed + self.indefinite
     }
 
-    /// Returns `failed` without the messages whose errors belong to another phase than the main one.
-    pub fn failed_of_main_phase(&self) -> u64 {
-        let refused: u64 = self.phases.iter().map(|phase| phase.refused).sum();
-        self.failed - refused + self.main_phase().map_or(0, |phase| phase.refused)
-    }
-
-    /// Returns the phase that explains the errors of most messages, or else the longest one with the most certain cause.
+    /// Returns the phase with the error of most failed messages, or else the longest one whose wait is known.
     pub fn main_phase(&self) -> Option<&OutagePhase> {
-        if let Some(phase) = self.phases.iter().find(|phase| is_most(phase.refused, self.unsuccessful())) {
-            return Some(phase);
-        }
-        let is_proved = |phase: &OutagePhase| phase.causes.last().is_some_and(|root| root.is_proved);
-        let key = |phase: &&OutagePhase| ((is_proved(phase), phase.is_explained()), phase.total_seconds);
-        let order =
-            |a: &&OutagePhase, b: &&OutagePhase| key(a).0.cmp(&key(b).0).then(key(a).1.total_cmp(&key(b).1));
-        let longest = self.phases.iter().rev().max_by(order)?;
-
-        // The wait for a follower's removal decides nothing if the ISR is too small afterwards.
-        let is_decisive = |phase: &&OutagePhase| {
-            phase.causes.last() == longest.causes.last()
-                && phase.causes.first().is_some_and(|cause| cause.kind == CauseKind::BelowMinIsr)
-                && longest.causes.first().is_some_and(|cause| {
-                    matches!(cause.kind, CauseKind::FollowerSession | CauseKind::FollowerLag)
-                })
-                && longest.causes.iter().all(|cause| cause.setting.is_none())
-        };
-        self.phases.iter().filter(is_decisive).max_by(order).or(Some(longest))
+        self.phases_by_weight().first().copied()
     }
 
-    /// Returns the chain of causes of the main phase.
+    /// Returns the phases, beginning with the main one.
+    pub fn phases_by_weight(&self) -> Vec<&OutagePhase> {
+        let class = |phase: &OutagePhase| (is_most(phase.refused, self.failed), phase.is_known());
+        let mut phases = Vec::from_iter(&self.phases);
+        phases.sort_by(|a, b| class(b).cmp(&class(a)).then(b.total_seconds.total_cmp(&a.total_seconds)));
+        phases
+    }
+
+    /// Returns what the client waited for in the main phase.
     pub fn causes(&self) -> &[Cause] {
         self.main_phase().map_or(&[], |phase| &phase.causes)
     }
 
-    /// Returns the time of the main phase, if its chain accounts for neither most of the time nor most of the messages.
+    /// Returns [`OutageReport::causes`], followed by the last step that reruns have shown to be necessary.
+    pub fn causes_with_step(&self) -> Vec<Cause> {
+        crate::proof::with_step(self.causes(), self.proof.as_ref())
+    }
+
+    /// Returns the time of the main phase, unless it has nearly all of the time or most of the failed messages.
     pub fn partial_seconds(&self) -> Option<f64> {
-        let main = self.main_phase().filter(|main| !is_most(main.refused, self.unsuccessful()))?;
-        // A wait for one fault passes through several phases, as while a broker is down, starts and catches up.
-        let has_root = |phase: &&OutagePhase| {
-            phase.causes.last().zip(main.causes.last()).is_some_and(|(root, own)| root.is_like(own))
-        };
-        let millis = |phase: &OutagePhase| (phase.total_seconds * 1e3) as u64;
-        let of_root = self.phases.iter().filter(has_root).map(millis).sum();
-        let all = self.phases.iter().map(millis).sum();
-
-        let is_partial = all > 0 && !is_most(of_root, all);
-        is_partial.then_some(main.total_seconds)
+        /// A fault passes through short states of its own, as while a broker starts and catches up.
+        const NEARLY_ALL: f64 = 0.8;
+        let main = self.main_phase().filter(|main| !is_most(main.refused, self.failed))?;
+        let all: f64 = self.phases.iter().map(|phase| phase.total_seconds).sum();
+        (main.total_seconds < NEARLY_ALL * all).then_some(main.total_seconds)
     }
 
-    /// Returns the one cause to name: the last fault that is proved necessary, or else the end of the chain.
-    pub fn root(&self) -> Option<&Cause> {
-        let end = self.causes().last();
-        let last_steps = self.proof.as_ref().map(Proof::last_steps).unwrap_or_default();
-        match end {
-            Some(end) if last_steps.iter().any(|step| step.is_same_step(end)) => Some(end),
-            _ => last_steps.last().copied().or(end),
-        }
+    /// Returns the seconds at which the faults began that the client has waited for, those of the main phase first.
+    pub fn onsets(&self) -> Vec<f64> {
+        let links = self.phases_by_weight().into_iter().flat_map(|phase| phase.causes.iter().rev());
+        links.flat_map(|link| link.onsets.clone()).collect()
     }
 
-    /// Returns true if the phases whose causes end at a step or a setting cover at least half of the outage.
+    /// Returns the setting that the client has waited for, if it has waited for no fault. Such an outage may recur.
+    pub fn limiting_setting(&self) -> Option<&Setting> {
+        self.causes().last()?.setting.as_ref().filter(|_| self.onsets().is_empty())
+    }
+
+    /// Returns true if the run shows what the client waited for, or reruns have shown a cause.
     pub fn is_explained(&self) -> bool {
-        let seconds = |explained: bool| -> f64 {
-            self.phases
-                .iter()
-                .filter(|phase| phase.is_explained() == explained)
-                .map(|phase| phase.total_seconds)
-                .sum()
-        };
-        self.phases.iter().any(OutagePhase::is_explained) && seconds(true) >= seconds(false)
+        self.main_phase().is_some_and(OutagePhase::is_known) || self.proof.is_some()
     }
 }
 
@@ -175,13 +152,13 @@ pub struct OutagePhase {
     pub total_seconds: f64,
     /// The failed messages whose own error has these causes.
     pub refused: u64,
-    /// The first is what the client waited for, and each further one is the reason for the one before it.
+    /// The first is what the client waited for, and each further one is what held up the one before it.
     pub causes: Vec<Cause>,
 }
 
 impl OutagePhase {
-    /// Returns true if the chain ends at a step or a setting.
-    pub fn is_explained(&self) -> bool {
-        self.causes.last().is_some_and(Cause::is_root)
+    /// Returns false if nothing was found that held the client up.
+    pub fn is_known(&self) -> bool {
+        self.causes.first().is_some_and(|cause| !cause.is_unknown())
     }
 }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{OutageKind, OutageReport};
-use crate::{Cause, CauseKind, condense};
+use crate::{Cause, CauseKind, Proof, condense};
 
-/// Groups the outages that have the same root, and no setting of their own on the way to it. The worst group comes first, and in each group
-/// the worst outage.
+/// Groups the outages of one cause. The worst group comes first, and in each group the worst outage.
 pub fn grouped(outages: &[OutageReport]) -> Vec<Vec<&OutageReport>> {
     let mut worst_first: Vec<&OutageReport> = outages.iter().collect();
     let weight = |outage: &OutageReport| match outage.kind {
@@ -28,27 +27,32 @@ pub fn grouped(outages: &[OutageReport]) -> Vec<Vec<&OutageReport>> {
     groups
 }
 
+/// Goes by the reruns if both outages have a cause, and otherwise by what their clients waited for.
 fn has_same_cause(one: &OutageReport, other: &OutageReport) -> bool {
-    // On Apache Kafka no causes are known, and only outages at the same time are likely to share one.
+    // On Apache Kafka no waits are known, and only outages at the same time are likely to share a cause.
     if one.phases.is_empty() && other.phases.is_empty() {
         return one.kind == other.kind
             && one.from_seconds < other.to_seconds
             && other.from_seconds < one.to_seconds;
     }
-    // What a crash or a reset did is not implied by the wait that has the same root.
+    // What a crash or a reset did is not implied by the wait that has the same cause.
     let is_event = |outage: &OutageReport| matches!(outage.kind, OutageKind::Crashed | OutageKind::Reset);
     if (is_event(one) || is_event(other)) && one.kind != other.kind {
         return false;
     }
-    let (a, b) = (one.causes(), other.causes());
-    let same_kinds = a.len() == b.len() && a.iter().zip(b).all(|(a, b)| a.kind == b.kind);
-    let is_covered =
-        || b.iter().all(|cause| cause.setting.is_none() || a.iter().any(|it| it.setting == cause.setting));
-    match a.last().zip(b.last()) {
-        Some((a, b)) => {
-            (&a.step, &a.setting) == (&b.step, &b.setting) && (same_kinds || (a.is_root() && is_covered()))
+
+    let steps = [one, other].map(|outage| outage.proof.as_ref().map(Proof::last_steps));
+    if let [Some(own), Some(theirs)] = &steps
+        && !(own.is_empty() && theirs.is_empty())
+    {
+        return own == theirs;
+    }
+    match [one, other].map(|outage| outage.onsets().first().copied()) {
+        [None, None] => {
+            one.causes().len() == other.causes().len()
+                && one.causes().iter().zip(other.causes()).all(|(a, b)| a.is_like(b))
         }
-        None => same_kinds,
+        [own, theirs] => own == theirs,
     }
 }
 
@@ -150,16 +154,9 @@ pub fn describe(cause: &Cause) -> String {
 pub fn clauses(causes: &[Cause]) -> impl Iterator<Item = String> {
     causes.iter().enumerate().map(|(index, cause)| match (index, &cause.step) {
         (0, _) => describe(cause),
-        _ if cause.is_unknown() => format!("and {}", cause.text),
-        (_, Some(_)) if !cause.is_proved => format!("likely because of {}", describe(cause)),
         (_, Some(_)) => format!("because of {}", describe(cause)),
         (_, None) => format!("because {}", describe(cause)),
     })
-}
-
-/// Returns the sentence about the experiments that follows the chain of an outage.
-pub fn proof(outage: &OutageReport) -> Option<String> {
-    Some(outage.proof.as_ref()?.sentence_after(outage.causes()))
 }
 
 /// Describes a chain of causes in one sentence, without a full stop.
@@ -167,13 +164,9 @@ pub fn because(causes: &[Cause]) -> String {
     clauses(causes).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns what a chain has observed, as a sentence. Its step is left out, since only a rerun can blame one.
+/// Describes what something has waited for as a sentence, or returns `None` for an empty chain.
 pub fn observed(chain: &[Cause]) -> Option<String> {
-    let is_observed =
-        |(index, link): &(usize, &Cause)| link.step.is_none() && (*index == 0 || !link.is_unknown());
-    let links: Vec<Cause> =
-        chain.iter().enumerate().filter(is_observed).map(|(_, link)| link.clone()).collect();
-    (!links.is_empty()).then(|| format!("{}.", because(&links).trim_end_matches('.')))
+    (!chain.is_empty()).then(|| format!("{}.", because(chain).trim_end_matches('.')))
 }
 
 /// Describes the outages of a group besides its worst one, or returns `None` if there are none.

@@ -15,7 +15,7 @@ pub use unproved::Unproved;
 /// Steps by their position among all that the run has executed.
 pub type StepSet = BTreeSet<usize>;
 
-/// The experiments on one symptom. Without a proof, a cause is only likely.
+/// The experiments on one symptom.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Proof {
     pub symptom: ProvedSymptom,
@@ -123,7 +123,6 @@ impl Proof {
     pub fn concluded(mut self) -> Option<Proof> {
         let needed: StepSet = self.conclusion().needs.iter().flat_map(|it| &it.without).copied().collect();
         self.faults = needed.iter().map(|step| self.steps[step].cause.clone()).collect();
-        self.faults.iter_mut().for_each(|fault| fault.is_proved = true);
 
         let needs_no_fault = self.all_faults().is_empty() || self.occurs_with_only(&StepSet::new()).is_some();
         (!needed.is_empty() || needs_no_fault).then_some(self)
@@ -175,16 +174,6 @@ impl Proof {
     pub fn last_steps(&self) -> Vec<&Cause> {
         let needs = self.conclusion().needs;
         needs.iter().take(1).flat_map(|need| &need.without).map(|step| &self.steps[step].cause).collect()
-    }
-
-    /// Returns true if a step is no cause of an outage: at least `seconds` remain when it is left out together with the
-    /// other faults that are not needed, so that none of them can have taken its place.
-    pub fn clears(&self, cause: &Cause, seconds: f64) -> bool {
-        let omits_it =
-            |it: &&ExperimentReport| it.without.iter().any(|step| self.steps[step].cause.is_same_step(cause));
-        let with_outage = self.comparable().filter(omits_it).filter(|it| it.seen.occurs() == Some(true));
-        let widest = with_outage.max_by_key(|it| it.without.len());
-        widest.is_some_and(|it| matches!(it.seen, Seen::Outage(left) if left >= seconds))
     }
 
     /// Returns the command that repeats an experiment.
@@ -254,6 +243,11 @@ impl Proof {
         let occurs = |need: &ExperimentReport| self.with_later_faults(&need.without)?.seen.occurs();
         needs.iter().any(|need| occurs(need) != Some(false))
     }
+}
+
+/// Returns what something has waited for, followed by the last step that its proof has shown to be necessary.
+pub(crate) fn with_step(wait: &[Cause], proof: Option<&Proof>) -> Vec<Cause> {
+    wait.iter().chain(proof.and_then(|proof| proof.last_steps().pop())).cloned().collect()
 }
 
 fn minus(steps: &StepSet, step: usize) -> StepSet {

@@ -1,19 +1,14 @@
 //! Words the conclusion of a proof. The last necessary fault comes first, and the other steps follow as conditions.
 
 use super::{ExperimentReport, Proof, ProofStep, ProofStepKind, ProvedSymptom, Seen, StepSet};
+use crate::outage;
 use crate::plain::counted;
-use crate::{Cause, outage};
 
 impl Proof {
     /// Returns the result of the experiments as one paragraph.
     pub fn sentence(&self) -> String {
-        self.sentence_after(&[])
-    }
-
-    /// The same, for a reader who has just read this chain of causes.
-    pub(crate) fn sentence_after(&self, chain: &[Cause]) -> String {
         let mut text = String::new();
-        for sentence in self.sentences(Some(chain)) {
+        for sentence in self.sentences(true) {
             if !text.is_empty() {
                 text.push_str(if text.ends_with('.') { " " } else { ". " });
             }
@@ -24,22 +19,22 @@ impl Proof {
 
     /// Returns what the experiments have shown besides the necessary steps.
     pub fn caveats(&self) -> Vec<String> {
-        self.sentences(None)
+        self.sentences(false)
     }
 
-    /// A sentence that ends with a step has no full stop, which could be taken for a part of a command. Without a
-    /// `chain`, the sentences that name the necessary steps are left out.
-    fn sentences(&self, chain: Option<&[Cause]>) -> Vec<String> {
+    /// A sentence that ends with a step has no full stop, which could be taken for a part of a command. Only with
+    /// `names_steps` are there sentences that name the necessary steps.
+    fn sentences(&self, names_steps: bool) -> Vec<String> {
         let conclusion = self.conclusion();
         let mut sentences = Vec::new();
         match conclusion.needs.split_first() {
-            None => sentences.extend(chain.map(|_| self.without_any_fault())),
+            None => sentences.extend(names_steps.then(|| self.without_any_fault())),
             Some((last, earlier)) => {
                 let is_aside = self.needs_later_faults_aside(&conclusion.needs);
-                sentences.extend(chain.map(|chain| self.lead(last, is_aside, chain)));
+                sentences.extend(names_steps.then(|| self.lead(last, is_aside)));
                 sentences.extend(self.sufficiency(last));
                 sentences.extend(self.other_messages());
-                sentences.extend(chain.iter().flat_map(|_| self.conditions(earlier)));
+                sentences.extend(self.conditions(if names_steps { earlier } else { &[] }));
                 sentences.extend(self.recurrence(last));
 
                 // Alternatives have been tried only without the later faults.
@@ -81,7 +76,7 @@ impl Proof {
         }
     }
 
-    fn lead(&self, need: &ExperimentReport, is_aside: bool, chain: &[Cause]) -> String {
+    fn lead(&self, need: &ExperimentReport, is_aside: bool) -> String {
         let effect = match (&self.symptom, &need.seen) {
             (ProvedSymptom::UnmetExpectation, _) => "the expectation holds".to_owned(),
             (ProvedSymptom::NoRecovery, _) => "the cluster recovers".to_owned(),
@@ -93,13 +88,7 @@ impl Proof {
         };
 
         let steps = &need.without;
-        let ends_chain = |step: &usize| {
-            let step = &self.steps[step];
-            !matches!(step.kind, ProofStepKind::Changes(_))
-                && chain.last().is_some_and(|it| it.is_same_step(&step.cause))
-        };
         let omission = match steps.len() {
-            1 if steps.iter().all(ends_chain) => "without that step.".to_owned(),
             1 => format!("without {}", self.list(steps)),
             _ => format!("if all of these are left out: {}", self.list(steps)),
         };

@@ -17,7 +17,7 @@ use super::format::{Focus, Kind, Micros};
 use super::messages::Messages;
 use super::{Fate, Film};
 use crate::outage::Outages;
-use crate::run::{Fault, RunHistory};
+use crate::run::RunHistory;
 
 /// An event with the identity of its process.
 #[derive(Clone, Copy, Debug)]
@@ -333,9 +333,8 @@ impl FilmBuilder {
     }
 
     /// Records that the timeline entry with index `line` reports a violation.
-    pub fn violation(&mut self, at: world::SimTime, line: usize, fault: Option<Fault>) {
+    pub fn violation(&mut self, at: world::SimTime, line: usize) {
         self.film.facts.push(Fact {
-            fault,
             line: Some(line),
             cluster: Some(self.selected),
             ..Fact::new(at, None, Kind::Violation { violation: 0 })
@@ -401,7 +400,7 @@ impl FilmBuilder {
         self.complete(world.now(), &outages.history, outages, findings)
     }
 
-    /// Derives the facts and causes that need the whole recording.
+    /// Derives the facts that need the whole recording.
     pub(super) fn complete<'a>(
         self,
         end: world::SimTime,
@@ -436,7 +435,9 @@ impl FilmBuilder {
         film.add_stalls(&outages.reports(world::SimTime::ZERO, end));
         film.number_violations();
         film.date_silences(history);
-        film.find_causes(history, &findings);
+        film.link_to_steps();
+        film.find_intercepts(history);
+        film.find_losses(history);
         film.qualify_names();
         film
     }
@@ -464,7 +465,7 @@ impl Film {
                 continue;
             };
             let Some(broker) = cluster.and_then(|cluster| history.node(cluster, *broker)) else { continue };
-            let latest = history.last_session(broker, ProcId(controller), *at).start().0;
+            let latest = at.0.saturating_sub(history.process(ProcId(controller)).session_timeout.0);
             let sent = self.frames[..self.frames.partition_point(|it| it.sent.0 <= latest)].iter().rev();
             let heartbeats = sent.filter(|it| {
                 it.api == ApiKey::BrokerHeartbeat as i16 && !it.is_response && ProcId(it.from) == broker

@@ -68,7 +68,7 @@ impl Film {
             violations: take_list(&mut json, "violations"),
             outages: report.outages.iter().zip(take_list(&mut json, "outages")).map(outage).collect(),
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
-            losses: self.losses.clone(),
+            losses: self.proved_losses(report),
             appends: self.columns(&self.appends, ["at", "process", "partition", "first", "last", "epoch"]),
             ends: self.columns(&self.ends, log),
             starts: self.columns(&self.starts, log),
@@ -107,12 +107,9 @@ impl Film {
             focus: self.focus.clone(),
             output: self.output_without(&scenario.secrets),
             story: None,
+            replica_states: None,
             complete: true,
         }
-    }
-
-    pub(super) fn instant(&self, at: Micros) -> SimTime {
-        SimTime(self.origin.0.saturating_add_signed(at * 1_000))
     }
 
     pub(super) fn micros(&self, at: SimTime) -> Micros {
@@ -268,7 +265,7 @@ fn outage((outage, json): (&OutageReport, Value)) -> format::Outage {
         from: micros(outage.from_seconds),
         to: micros(outage.to_seconds),
         summary: account::outage::summary(outage),
-        causes: account::outage::clauses(outage.causes()).chain(account::outage::proof(outage)).collect(),
+        causes: account::outage::clauses(&outage.causes_with_step()).collect(),
         remedy: outage.remedy().map(|remedy| remedy.text.clone()),
         client: outage.client.clone(),
         partitions: outage.partitions.clone(),

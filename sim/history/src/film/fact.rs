@@ -7,7 +7,6 @@ use scenario::ClusterId;
 use world::{ProcEvent, SimTime};
 
 use super::format::{Kind, Member, Reason};
-use crate::run::Fault;
 
 /// An event in a film.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,18 +18,16 @@ pub struct Fact {
     pub frame: Option<u32>,
     /// Index of the corresponding timeline line, if there is one.
     pub line: Option<usize>,
-    /// Index of the fact that caused this one, if known.
+    /// Index of the step to which a note, an output or the change of a process belongs.
     pub cause: Option<usize>,
     /// The cluster whose ids, topics and groups the fact names. A step or a note has none.
     pub cluster: Option<ClusterId>,
     pub kind: Kind,
-    /// The fault behind it, if that is known when it is recorded.
-    pub(super) fault: Option<Fault>,
 }
 
 impl Fact {
     pub(super) fn new(at: SimTime, proc: Option<u32>, kind: Kind) -> Fact {
-        Fact { at, proc, frame: None, line: None, cause: None, cluster: None, kind, fault: None }
+        Fact { at, proc, frame: None, line: None, cause: None, cluster: None, kind }
     }
 
     /// For a fact that describes state, returns a key for that state. A later fact with the same key

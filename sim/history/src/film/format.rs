@@ -134,6 +134,9 @@ pub struct Document {
     /// Tells whether a film that was read has a story. That is derived from this document, and inserted into its text.
     #[serde(skip_serializing)]
     pub story: Option<IgnoredAny>,
+    /// Likewise.
+    #[serde(skip_serializing)]
+    pub replica_states: Option<IgnoredAny>,
     /// Written last, so a truncated film lacks it.
     pub complete: bool,
 }
@@ -322,7 +325,7 @@ pub enum Harm {
 pub struct Loss {
     pub partition: usize,
     pub acknowledged: Micros,
-    /// The facts of the faults.
+    /// The facts of the steps that reruns have shown to cause it.
     pub causes: Vec<usize>,
     /// Whether the leader that lacked them won an unclean election.
     pub unclean: bool,

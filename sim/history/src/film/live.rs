@@ -16,7 +16,7 @@ use world::{CapturedFrame, ProcId, ProgramEvent, SimEvent, SimEventKind, SimTime
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
 use crate::messages::{MessageHistory, batch_acked};
 use crate::outage::Outages;
-use crate::run::{Fault, RunHistory};
+use crate::run::RunHistory;
 
 /// A film under construction. Its calls must be in the order of their times.
 #[derive(Debug)]
@@ -78,8 +78,8 @@ impl LiveFilm {
     }
 
     /// Records the entry of the timeline for the next finding.
-    pub fn violation(&mut self, at: SimTime, index: usize, fault: Option<Fault>) {
-        self.builder.violation(at, index, fault);
+    pub fn violation(&mut self, at: SimTime, index: usize) {
+        self.builder.violation(at, index);
     }
 
     pub fn on_traffic(&mut self, at: SimTime, client: &str, event: &ProgramEvent) {

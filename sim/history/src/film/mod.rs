@@ -10,7 +10,6 @@
 //!   The crate `story` adds the sentences. `docs/film.md` describes the format.
 
 mod builder;
-pub mod causes;
 mod clusters;
 mod details;
 pub mod document;
@@ -24,6 +23,7 @@ mod programs;
 mod progress;
 mod read;
 mod stalls;
+mod steps;
 pub mod table;
 
 use std::collections::BTreeMap;
@@ -125,7 +125,6 @@ pub struct Film {
     pub commits: Table<4>,
     /// Transaction markers: time, process, partition, offset, and 1 for a commit.
     pub markers: Table<5>,
-    pub losses: Vec<format::Loss>,
     /// The `client.id` of each member of a group and the time at which it joined, by its member id.
     pub members: BTreeMap<Arc<str>, (Arc<str>, SimTime)>,
     /// The messages of each producing process, indexed by message number.
@@ -140,6 +139,7 @@ pub struct Film {
     pub output: programs::Output,
     pub traces: Vec<format::Trace>,
     pub intercepts: Vec<format::Intercept>,
+    losses: Vec<format::Loss>,
     pub appended: Vec<(usize, format::Micros)>,
     pub focus: Option<format::Focus>,
 }

@@ -1,13 +1,13 @@
 //! Follows a call in which a client's application waits, such as `commitSync` or `commitTransaction`.
 //!
-//! If the call times out, the process ends, and its state with it. So the cause is looked up while the call lasts.
+//! If the call times out, the process ends, and its state with it. So what it waits for is looked up while the call lasts.
 
 use account::OutageKind;
 use client::Process;
 use world::{ProcId, SimTime};
 
-use super::cause::{Chain, Diagnosis};
 use super::interval::{Interval, Pace};
+use crate::wait::{Chain, Inspector};
 
 #[derive(Clone, Default)]
 pub(super) struct BlockingCall {
@@ -37,11 +37,11 @@ impl BlockingCall {
         }
     }
 
-    pub fn sample(&mut self, diagnosis: &Diagnosis<'_>, proc: ProcId, pace: Pace) {
+    pub fn sample(&mut self, inspector: &Inspector<'_>, proc: ProcId, pace: Pace) {
         let Some(since) = self.since else { return };
         let wait = self.wait.get_or_insert_with(|| Box::new(Interval::new(OutageKind::Stalled, since)));
-        if wait.needs_cause(diagnosis.now, pace) {
-            wait.add_cause(diagnosis.now, diagnosis.not_polling(proc, since).unwrap_or_else(Chain::unknown));
+        if wait.needs_cause(inspector.now, pace) {
+            wait.add_cause(inspector.now, inspector.not_polling(proc, since).unwrap_or_else(Chain::unknown));
         }
     }
 

@@ -7,7 +7,8 @@ use client::{SubmittedMessage, TopicPartition};
 use scenario::ClusterId;
 use world::{ProcId, SimTime};
 
-use super::{CauseTrail, Outages};
+use super::Outages;
+use crate::wait::WaitTrail;
 
 pub enum Inference {
     /// It replaces the process's last subscription in the same group.
@@ -38,7 +39,7 @@ pub struct PastWait {
     pub period: Range<SimTime>,
     /// The change in the outage's number of messages. It is negative for withdrawn messages that return.
     pub messages: i64,
-    pub causes: CauseTrail,
+    pub causes: WaitTrail,
 }
 
 impl Subscription {

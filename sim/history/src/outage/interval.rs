@@ -2,17 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use account::{Cause, OutageKind, OutagePhase, OutageReport};
+use account::{OutageKind, OutagePhase, OutageReport};
 use client::{FailureOutcome, ReportedError, TopicPartition};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::SimTime;
 
 use super::MIN_OUTAGE;
-use super::cause::{Backlog, Chain};
-use super::hindsight::{self, Phase};
 pub(super) use crate::run::seconds;
 use crate::run::{ErrorShares, FailedBatch, Period};
+use crate::wait::Chain;
 
 /// Limits for runs of any length. Beyond them, the shortest phase or outage is dropped.
 const MAX_PHASES: usize = 16;
@@ -59,6 +58,16 @@ pub(super) struct Interval {
     current: Option<(SimTime, usize)>,
     /// The causes since the last failed commit. They count only if another commit fails.
     provisional: Vec<(SimTime, Chain)>,
+}
+
+/// The part of an outage in which the client has waited for one thing. Other phases can interrupt it.
+#[derive(Clone)]
+struct Phase {
+    from: SimTime,
+    to: SimTime,
+    total: Nanos,
+    refused: u64,
+    chain: Chain,
 }
 
 /// The errors of an outage, by what they account for.
@@ -217,7 +226,7 @@ impl Interval {
         self.add_cause(now, chain);
         let (_, index) = self.current.expect("a cause has a phase");
         // One refusal lasts through several phases, as while a replica is down, starts and catches up.
-        let first = self.phases.iter().position(|it| it.chain.has_ends_of(&self.phases[index].chain));
+        let first = self.phases.iter().position(|it| it.chain.begins_like(&self.phases[index].chain));
         self.phases[first.unwrap_or(index)].refused += count;
     }
 
@@ -263,7 +272,6 @@ impl Interval {
             known.to = known.to.max(phase.to);
             known.total = Nanos(known.total.0 + phase.total.0);
             known.refused += phase.refused;
-            known.chain.update(&phase.chain);
             return index;
         }
 
@@ -279,23 +287,13 @@ impl Interval {
         if let Some((at, index)) = self.current.filter(|(at, _)| *at < until) {
             let phase = &mut self.phases[index];
             (phase.to, phase.total) = (until, Nanos(phase.total.0 + until.since(at).0));
-            phase.chain.run_timers(at, until);
         }
     }
 
-    /// Returns the causes of the longest phase.
+    /// Returns the chain of the longest phase.
     pub(crate) fn main_cause(&self) -> Option<&Chain> {
-        let explained = self.phases.iter().filter(|phase| phase.chain.is_explained());
-        explained.max_by_key(|phase| phase.total).map(|phase| &phase.chain)
-    }
-
-    /// Returns the longest phase in which the client was held up while a message of the time `since` was waiting.
-    pub fn backlog(&self, since: SimTime, now: SimTime) -> Option<Backlog> {
-        let phases = self.phases.iter().filter(|phase| phase.to >= since);
-        let causes = phases.filter(|phase| phase.chain.is_explained() && !phase.chain.is_progress());
-        let phase = causes.max_by_key(|phase| phase.total)?;
-        let backlog = Backlog { from: self.from, until: phase.to, chain: phase.chain.clone() };
-        backlog.accounts_for(since, now).then_some(backlog)
+        let known = self.phases.iter().filter(|phase| !phase.chain.is_unknown());
+        known.max_by_key(|phase| phase.total).map(|phase| &phase.chain)
     }
 
     /// Returns the report, with times since the start of the world, or `None` if the interval is too short to count.
@@ -309,7 +307,15 @@ impl Interval {
             return None;
         }
         self.extend_phase(self.to);
-        hindsight::review(&mut self.phases, self.to, ended);
+
+        // The last sample can follow the end of the outage, and find a fault that has come in between.
+        for phase in self.phases.iter_mut().filter(|phase| phase.chain.onset() > Some(seconds(self.to))) {
+            phase.chain = Chain::unknown();
+        }
+        // A sample that falls between the end of a condition and the client's next attempt finds nothing.
+        if self.main_cause().is_some() {
+            self.phases.retain(|phase| !phase.chain.is_unknown() || phase.total >= MIN_OUTAGE);
+        }
 
         let error = self.error.or(self.main_error().map(ReportedError::Code));
         let phases = self.phases.into_iter().map(|phase| OutagePhase {
@@ -394,10 +400,7 @@ impl Log {
             for phase in &mut outage.phases {
                 shift(&mut phase.from_seconds);
                 shift(&mut phase.to_seconds);
-                let steps = phase.causes.iter_mut().filter_map(|Cause { step, .. }| step.as_mut());
-                steps.for_each(|step| {
-                    step.at_seconds = crate::run::step_seconds_since(origin, step.at_seconds)
-                });
+                phase.causes.iter_mut().flat_map(|cause| &mut cause.onsets).for_each(shift);
             }
         }
         all
@@ -424,18 +427,15 @@ mod tests {
     }
 
     #[test]
-    fn a_step_after_the_end_of_an_outage_is_not_its_cause() {
+    fn a_fault_after_the_end_of_an_outage_is_not_what_it_waited_for() {
         let at = |seconds: u64| SimTime(seconds * 1_000_000_000);
-        let step = |index, at_seconds| {
-            let step = account::CausingStep { index, at_seconds, ..Default::default() };
-            Chain::of(account::Cause { step: Some(step), ..Default::default() })
-        };
+        let down = |seconds| Chain::new(account::CauseKind::Down, "it is down").since(at(seconds));
         let mut interval = Interval::new(OutageKind::Stalled, at(1));
-        interval.add_cause(at(2), step(0, 1.0));
-        interval.add_cause(at(6), step(1, 5.5));
+        interval.add_cause(at(2), down(1));
+        interval.add_cause(at(7), down(6));
         interval.to = at(5);
         let report = interval.finish(&Subject { client: "shop".to_owned(), group: None }, true).unwrap();
         let chains: Vec<_> = report.phases.into_iter().map(|phase| phase.causes).collect();
-        assert_eq!(chains, [step(0, 1.0).into_causes()]);
+        assert_eq!(chains, [down(1).into_causes()]);
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the outages of a run, and their causes.
+//! Finds the outages of a run.
 //!
 //! A client has an outage on a partition while a message of that partition is late: it has failed, or it waits a second
 //! or more for the client. `writers` and `readers` find the late messages in the events, and `waits` merges them.
@@ -14,17 +14,13 @@
 //! - Beyond 4,096 waiting batches of a partition, times are merged, which can only lengthen a wait. A run keeps its
 //!   longest outages, about 2,000, and the longest of each client.
 //!
-//! Only the causes are sampled, a few times in each virtual second. While a client is overdue, the module `cause` asks
-//! the client and the nodes what they wait for, and follows the answers to a step or a setting.
-//! [`RunHistory`] keeps the few past events that this needs. Nothing here changes the world.
+//! Only what a client waits for is sampled, by [`wait`](crate::wait), a few times in each virtual second while that client
+//! is overdue. Nothing here changes the world.
 
 mod calls;
-mod cause;
-mod hindsight;
 mod inference;
 mod interval;
 mod readers;
-mod view;
 mod waits;
 mod writers;
 
@@ -40,21 +36,16 @@ use wire::{ApiKey, ErrorCode};
 use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 
 use crate::run::{Failure, RunHistory};
+pub use crate::wait::MIN_OUTAGE;
+use crate::wait::{Awaited, Chain, Countdown, Inspector, OutsideView, PresentWait, RunView, Sources};
 use calls::BlockingCall;
-pub use cause::{Awaited, CauseTrail, OutsideView, TimerKind, WaitKind};
-use cause::{Chain, Diagnosis};
-pub(crate) use cause::{Countdown, PresentWait};
 pub use inference::{Inference, PastWait, Subscription};
 use interval::{Interval, Log};
 use readers::Readers;
-pub use view::RunView;
-use view::Sources;
 use writers::Writers;
 
-/// The shortest wait that is an outage.
-pub const MIN_OUTAGE: Nanos = Nanos::from_secs(1);
 pub const SAMPLE_INTERVAL: Nanos = Nanos::from_millis(250);
-/// The number of client processes from which the cause of an outage is looked up less often.
+/// The number of client processes from which waits are looked up less often.
 const MANY_CLIENTS: usize = 16;
 
 /// The outages of a run so far.
@@ -191,7 +182,7 @@ impl Outages {
     /// Handles the end of a task of a mirror, whose process goes on without it.
     pub fn on_task_failure(&mut self, at: SimTime, proc: ProcId, error: ErrorCode, message: String) {
         let error = Some(ReportedError::Code(error));
-        self.history.add_failure(proc, Failure { at, error, message, causes: None });
+        self.history.add_failure(proc, Failure { at, error, message, state: None });
         self.next_sample = Some(at);
     }
 
@@ -306,11 +297,10 @@ impl Watched {
         since.map_or(Nanos::ZERO, |since| now.since(since)).max(self.longest_abandonment)
     }
 
-    fn sample_commits(&mut self, diagnosis: &Diagnosis<'_>, pace: interval::Pace) {
+    fn sample_commits(&mut self, inspector: &Inspector<'_>, pace: interval::Pace) {
         // The next failure can be a whole timeout away.
-        if let Some(commits) = self.commits.as_mut().filter(|open| open.needs_cause(diagnosis.now, pace)) {
-            let chain = diagnosis.commit_failure(self.proc, commits.from);
-            commits.add_commit_cause(diagnosis.now, diagnosis.with_last_requests(self.proc, chain));
+        if let Some(commits) = self.commits.as_mut().filter(|open| open.needs_cause(inspector.now, pace)) {
+            commits.add_commit_cause(inspector.now, inspector.commit_failure(self.proc, commits.from));
         }
     }
 }
@@ -340,17 +330,17 @@ impl Detector {
                 self.readers.inspect(sources, client.proc, consumer);
             }
             if client.call.is_overdue(process, world.now()) {
-                client.call.sample(&Diagnosis::new(sources, client.cluster), client.proc, pace);
+                client.call.sample(&Inspector::new(sources, client.cluster), client.proc, pace);
             }
             let writer = self.writers.of(client.proc);
             if writer.is_quiet(world.now()) && client.commits.is_none() {
                 continue;
             }
-            let diagnosis = Diagnosis::new(sources, client.cluster);
+            let inspector = Inspector::new(sources, client.cluster);
             let producer = process.and_then(client::Process::producer);
             writer.subject = Some(client.subject(&self.readers));
-            writer.sample(&diagnosis, client.proc, producer, pace, &mut self.log);
-            client.sample_commits(&diagnosis, pace);
+            writer.sample(&inspector, client.proc, producer, pace, &mut self.log);
+            client.sample_commits(&inspector, pace);
         }
         self.readers.sample(sources, pace, &mut self.log);
         // Commands come and go by the hundred.
@@ -367,9 +357,9 @@ impl Outages {
         self.next_sample.is_some_and(|at| at <= now)
     }
 
-    /// Opens and closes outages, and looks up the causes of those that are open.
+    /// Opens and closes outages, and looks up what those that are open wait for.
     pub fn sample(&mut self, run: &dyn RunView, world: &World) {
-        self.diagnose_failures(run, world);
+        self.inspect_failures(run, world);
         let may_open = self.may_open();
         let detector = &mut self.detector;
         detector.sample(Sources { run, world, history: &self.history }, may_open);
@@ -389,15 +379,15 @@ impl Outages {
         cluster: ClusterId,
     ) -> OutsideView<'a> {
         // The failure of a node can be a link in any chain.
-        self.diagnose_failures(run, world);
+        self.inspect_failures(run, world);
         OutsideView::new(
-            Diagnosis::new(Sources { run, world, history: &self.history }, cluster),
+            Inspector::new(Sources { run, world, history: &self.history }, cluster),
             self.may_open(),
         )
     }
 
-    /// Returns the first chain that leads from one of these states to a step or a setting, or else nothing. The times of
-    /// steps count from the start of the world.
+    /// Returns what keeps the cluster from the first of these states that it has not reached. Onsets count from the start
+    /// of the world.
     pub fn explain(
         &self,
         run: &dyn RunView,
@@ -405,16 +395,16 @@ impl Outages {
         cluster: ClusterId,
         awaited: &[Awaited],
     ) -> Vec<Cause> {
-        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, cluster);
-        let chain = awaited.iter().find_map(|state| diagnosis.not_reached(state).filter(Chain::is_explained));
+        let inspector = Inspector::new(Sources { run, world, history: &self.history }, cluster);
+        let chain = awaited.iter().find_map(|state| inspector.not_reached(state));
         chain.map_or_else(Vec::new, Chain::into_causes)
     }
 
-    /// Returns the chain of causes of a replica that stays out of sync although its broker runs, if there is one.
+    /// Returns the chain of a replica that stays out of sync although its broker runs, if there is one.
     pub fn out_of_sync(&self, run: &dyn RunView, world: &World) -> Vec<Cause> {
         let sources = Sources { run, world, history: &self.history };
         let mut clusters = (0..run.cluster_count()).map(ClusterId);
-        let chain = clusters.find_map(|cluster| Diagnosis::new(sources, cluster).staying_out_of_sync());
+        let chain = clusters.find_map(|cluster| Inspector::new(sources, cluster).staying_out_of_sync());
         chain.map_or_else(Vec::new, Chain::into_causes)
     }
 
@@ -425,9 +415,9 @@ impl Outages {
         world: &World,
         shown: &ShownParts<'_>,
     ) -> Vec<PresentWait> {
-        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, shown.cluster);
-        let mut waits = diagnosis.present_waits(&shown.partitions);
-        waits.extend(self.detector.readers.present_waits(&diagnosis));
+        let inspector = Inspector::new(Sources { run, world, history: &self.history }, shown.cluster);
+        let mut waits = inspector.present_waits(&shown.partitions);
+        waits.extend(self.detector.readers.present_waits(&inspector));
         waits
     }
 
@@ -438,33 +428,33 @@ impl Outages {
         world: &World,
         shown: &ShownParts<'_>,
     ) -> Vec<Countdown> {
-        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, shown.cluster);
-        let mut all = diagnosis.node_countdowns();
-        all.extend(shown.partitions.iter().filter_map(|at| diagnosis.lag_countdowns(at)).flatten());
+        let inspector = Inspector::new(Sources { run, world, history: &self.history }, shown.cluster);
+        let mut all = inspector.node_countdowns();
+        all.extend(shown.partitions.iter().filter_map(|at| inspector.lag_countdowns(at)).flatten());
         for group in &shown.groups {
             all.extend(
-                shown.members.iter().filter_map(|(id, client)| diagnosis.member_countdown(group, id, client)),
+                shown.members.iter().filter_map(|(id, client)| inspector.member_countdown(group, id, client)),
             );
         }
-        all.extend(diagnosis.producer_countdowns());
+        all.extend(inspector.producer_countdowns());
 
         // A paused process does not act on its timers.
         all.retain(|it| it.deadline > world.now().mono() && world.state(it.owner) != ProcState::Paused);
         all
     }
 
-    fn diagnose_failures(&mut self, run: &dyn RunView, world: &World) {
+    fn inspect_failures(&mut self, run: &dyn RunView, world: &World) {
         for proc in self.history.take_new_failures() {
-            self.diagnose_failure(run, world, proc);
+            self.inspect_failure(run, world, proc);
         }
     }
 
-    /// Finds the causes of a process's failure while they still hold.
-    fn diagnose_failure(&mut self, run: &dyn RunView, world: &World, proc: ProcId) {
-        let diagnosis = Diagnosis::new(Sources { run, world, history: &self.history }, run.cluster_of(proc));
+    /// Records the state in which a process has failed, while it still holds.
+    fn inspect_failure(&mut self, run: &dyn RunView, world: &World, proc: ProcId) {
+        let inspector = Inspector::new(Sources { run, world, history: &self.history }, run.cluster_of(proc));
         let Some(failure) = self.history.process(proc).failure.clone() else { return };
-        let chain = diagnosis.with_last_requests(proc, diagnosis.failure(proc, &failure));
-        let is_workload = diagnosis.client_of(proc).is_some_and(|client| {
+        let chain = inspector.failure(proc, &failure);
+        let is_workload = inspector.client_of(proc).is_some_and(|client| {
             matches!(
                 client.kind,
                 ClientKind::Producer { .. }
@@ -480,6 +470,6 @@ impl Outages {
             crash.add_cause(failure.at, chain.clone());
             client.crash.get_or_insert(Box::new(crash));
         }
-        self.history.set_failure_causes(proc, chain);
+        self.history.set_failure_state(proc, chain);
     }
 }

@@ -13,11 +13,10 @@ use wire::{ApiKey, ErrorCode};
 use world::intercept::{Action, Api, Receiver};
 use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
-use super::changes::Change;
+use super::members::Member;
 use super::{
     ABORT_DELAY, BLOCKS, CommittedTransaction, ErrorSeen, FailedBatch, Failure, Fault, GroupHistory,
-    HARMFUL_DELAY, Hit, How, MAX_DENIALS, MemberChange, RECENT, RunHistory, StepId, StepRecord, Work,
-    is_vague,
+    HARMFUL_DELAY, Hit, How, MAX_DENIALS, RECENT, RunHistory, StepId, Work, is_vague,
 };
 
 impl RunHistory {
@@ -87,20 +86,18 @@ impl RunHistory {
 
     fn on_process_event(&mut self, at: SimTime, proc: ProcId, event: &ProcEvent) {
         let step = self.step_behind(at, event);
-        let moves = |step: &StepRecord| {
-            step.has_address || step.settings.iter().any(|name| name == "advertised.listeners")
-        };
-        let new_address = step.filter(|step| moves(&self.steps[*step]));
         let process = self.process_mut(proc);
         let how = match event {
             ProcEvent::Started { .. } => {
-                (process.start, process.offline_dir, process.work) = (Some((at, step)), None, None);
-                (process.new_address, process.committed) = (new_address.or(process.new_address), None);
+                process.start = Some((at, step));
+                process.offline_dir = None;
+                process.work = None;
+                process.committed = None;
                 process.blocked = None;
                 process.previous_member = process.member.take().or(process.previous_member.take());
-                return process.end_faults(at, step, |how| !matches!(how, How::Disk(_)));
+                return process.end_faults(at, |how| !matches!(how, How::Disk(_)));
             }
-            ProcEvent::Resumed => return process.end_faults(at, step, |how| how == How::Paused),
+            ProcEvent::Resumed => return process.end_faults(at, |how| how == How::Paused),
             ProcEvent::Halted { reason } | ProcEvent::OpenFailed { reason } => {
                 return self.on_failure(at, proc, None, reason);
             }
@@ -122,7 +119,7 @@ impl RunHistory {
 
     fn on_failure(&mut self, at: SimTime, proc: ProcId, error: Option<ReportedError>, message: &str) {
         self.process_mut(proc).faults.push(Fault::new(How::Failed, proc, at, None));
-        self.add_failure(proc, Failure { at, error, message: message.to_owned(), causes: None });
+        self.add_failure(proc, Failure { at, error, message: message.to_owned(), state: None });
     }
 
     pub(crate) fn add_failure(&mut self, proc: ProcId, failure: Failure) {
@@ -131,43 +128,16 @@ impl RunHistory {
     }
 
     fn on_node_event(&mut self, at: SimTime, proc: ProcId, cluster: ClusterId, event: &Event) {
-        if let Event::PartitionChanged { partition, before: Some(before), after, reason } = event
-            && !matches!(&*partition.topic, GROUP_TOPIC | TRANSACTION_TOPIC)
-            && let Some(change) = Change::between(at, proc, before, after, *reason)
-        {
-            self.last_partition_change = Some(change);
-        }
-
         match event {
-            Event::TimerExpired { peer, timer } => self.expiries.add(at, proc, peer, *timer),
             Event::LogDirOffline { dir, reason } => {
                 self.process_mut(proc).offline_dir = Some(format!("{dir} is offline ({reason})"));
             }
-            Event::RecoveryStarted { duration_ms, .. } => {
-                self.process_mut(proc).begin_recovery(at, Nanos::from_millis(*duration_ms))
-            }
             Event::GroupMemberJoined { group, member, client_id, .. } => {
-                self.group_mut(cluster, group).on_join(MemberChange {
-                    at,
-                    joined: at,
-                    member: member.clone(),
-                    client_id: Some(client_id.clone()),
-                    reason: None,
-                });
+                let member = Member { id: member.clone(), client_id: client_id.clone(), joined_at: at };
+                self.group_mut(cluster, group).on_join(member);
             }
             Event::GroupMemberLeft { group, member, reason } => {
-                self.group_mut(cluster, group).on_leave(at, member, reason)
-            }
-            Event::GroupStateChanged {
-                group,
-                to: "PreparingRebalance" | "Assigning" | "Reconciling",
-                ..
-            } => {
-                self.groups.entry(cluster).or_default().entry(group.clone()).or_default().rebalanced_at =
-                    Some(at)
-            }
-            Event::ControllerActivated { .. } => {
-                self.failovers.entry(cluster).and_modify(|last| *last = Some(at)).or_default();
+                self.group_mut(cluster, group).on_leave(member, reason)
             }
             Event::FetchFailed { error, .. } if error.is_denial() => {
                 self.process_mut(proc).fetch_denied_at = Some(at)
@@ -190,7 +160,7 @@ impl RunHistory {
                 self.deletions.insert((cluster, partition.clone()), *expired);
             }
             // No finding is about a record of an internal topic, and those have many partitions.
-            Event::BecameLeader { partition, .. }
+            Event::BecameLeader { partition, .. } | Event::PartitionChanged { partition, .. }
                 if matches!(&*partition.topic, GROUP_TOPIC | TRANSACTION_TOPIC) => {}
             Event::PartitionChanged { before: Some(before), after, .. } if before.leader == after.leader => {}
             Event::BecameLeader { partition, .. }

@@ -1,14 +1,8 @@
-//! The faults of a run, each with its endpoints and its interval, and the rule that says which can be a cause.
-//!
-//! A fault can be a cause only if it is on a process or the path concerned, is in effect at the time, and can hold
-//! requests up for long enough. That it is recent counts for nothing.
+//! The faults of a run, each with its endpoints and its interval.
 
-use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use account::outage::is_most;
-use account::{Cause, CauseKind};
-use wire::ApiKey;
+use account::Cause;
 use wire::sans_io::Nanos;
 use world::intercept::Api;
 use world::{Direction, FaultKind, LinkSpec, ProcId, SimTime};
@@ -19,7 +13,7 @@ use super::{RunHistory, StepId};
 pub const HARMFUL_DELAY: Nanos = Nanos::from_millis(50);
 /// The shortest of Kafka's timeouts that change the cluster, that of the quorum's fetches. A fault that outlasts it can
 /// have consequences of any length.
-pub(super) const GRAVE: Nanos = Nanos::from_secs(2);
+pub(crate) const GRAVE: Nanos = Nanos::from_secs(2);
 /// The delay of a fault that lets nothing through while it lasts.
 pub const BLOCKS: Nanos = Nanos(u64::MAX);
 
@@ -34,7 +28,6 @@ pub struct Fault {
     /// The longest time for which it can hold up a request.
     pub(crate) delay: Nanos,
     pub(crate) step: Option<StepId>,
-    pub(crate) ended_by: Option<StepId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +97,7 @@ impl Fault {
             How::Disk(_) | How::NewDisk => Nanos::ZERO,
             _ => BLOCKS,
         };
-        Fault { how, proc, from, until: None, delay, step, ended_by: None }
+        Fault { how, proc, from, until: None, delay, step }
     }
 
     pub fn ends_process(&self) -> bool {
@@ -125,41 +118,15 @@ impl Fault {
 
     /// Returns true if it can have held up a request noticeably.
     pub fn is_harmful(&self) -> bool {
-        self.delay_in(&(self.from..=SimTime(u64::MAX))) >= HARMFUL_DELAY
-    }
-
-    /// Returns the time for which it can have held up a request, at most [`GRAVE`]. Damage to data always lasts.
-    pub(crate) fn harm(&self) -> Nanos {
-        if self.destroys_data() { GRAVE } else { self.delay_in(&(self.from..=self.from + GRAVE)) }
-    }
-
-    /// Returns how much of a wait it can account for.
-    fn delay_in(&self, wait: &Period) -> Nanos {
-        let (end, limit) = match self.how {
-            How::Link(LinkFaultKind::Reset, _) => return HARMFUL_DELAY,
-            // Connections that are open do not need the name.
-            How::Link(LinkFaultKind::Unresolved, _) => (self.until, Nanos::from_secs(2)),
-            How::Link(..) | How::Obstructed(..) | How::Disk(_) | How::Paused => (self.until, self.delay),
+        let lasts = self.until.map_or(BLOCKS, |until| until.since(self.from));
+        match self.how {
+            How::Link(LinkFaultKind::Reset, _) => true,
+            How::Link(..) | How::Obstructed(..) | How::Disk(_) | How::Paused => {
+                lasts.min(self.delay) >= HARMFUL_DELAY
+            }
             // What was lost does not come back when the fault ends.
-            _ => (None, self.delay),
-        };
-        let end = end.map_or(*wait.end(), |end| end.min(*wait.end()));
-        end.since(self.from.max(*wait.start())).min(limit)
-    }
-
-    /// Returns the fault that accounts for most of a wait, and of equal ones that which began it.
-    pub(crate) fn behind(wait: Period, faults: impl Iterator<Item = Fault>) -> Option<Fault> {
-        /// The number of round trips that one wait can plausibly consist of.
-        const ROUND_TRIPS: u64 = 30;
-        let needed = Nanos(wait.end().since(*wait.start()).0 / ROUND_TRIPS).max(HARMFUL_DELAY);
-        let fails_at_once = |it: &Fault| it.ends_process() || matches!(it.how, How::Intercepted(_));
-        let able =
-            faults.filter(|it| it.overlaps(&wait) && (fails_at_once(it) || it.delay_in(&wait) >= needed));
-        // The delay of a slow link or disk is only an upper bound.
-        let is_certain = |it: &Fault| {
-            it.delay == BLOCKS && is_most(it.delay_in(&wait).0, wait.end().since(*wait.start()).0)
-        };
-        able.max_by_key(|it| (is_certain(it), it.delay_in(&wait), Reverse(it.from)))
+            _ => self.delay >= HARMFUL_DELAY,
+        }
     }
 }
 
@@ -186,7 +153,7 @@ impl RunHistory {
             match faults.iter_mut().rfind(|it| it.how == how).filter(|it| it.until.is_none()) {
                 // Cutting a link that is cut changes nothing.
                 Some(_) if change.delay == Some(BLOCKS) => continue,
-                Some(open) => (open.until, open.ended_by) = (Some(*at), *step),
+                Some(open) => open.until = Some(*at),
                 None => {}
             }
             // Nobody looks up the name of a client.
@@ -212,35 +179,35 @@ impl RunHistory {
         self.process(proc).faults.iter().copied()
     }
 
-    /// Returns the faults on the path of the requests `apis` from one process to another, with those of both ends.
-    pub(crate) fn faults_on_path(
-        &self,
-        from: ProcId,
-        to: ProcId,
-        apis: &[ApiKey],
-    ) -> impl Iterator<Item = Fault> {
-        let all = self.faults_between(from, to).chain(self.faults_of(to)).chain(self.faults_of(from));
-        all.filter(move |it| match it.how {
-            How::Intercepted(api) => api.kafka().is_some_and(|api| apis.contains(&api)),
-            // `faults_on_traffic` adds those that matter.
-            How::Obstructed(..) => false,
-            _ => true,
-        })
+    /// Returns the faults that were in effect in a period, on some processes or on their links to nodes, in the order of
+    /// their starts.
+    pub fn faults_among(&self, procs: &[ProcId], period: &Period) -> Vec<Fault> {
+        let nodes = || self.processes().filter(|(_, it)| it.node.is_some());
+        let of_links =
+            procs.iter().flat_map(|own| nodes().flat_map(|(node, _)| self.faults_between(*own, node)));
+        let all = procs.iter().flat_map(|proc| self.faults_of(*proc)).chain(of_links);
+
+        let counts = |it: &Fault| it.overlaps(period) && (it.is_harmful() || it.destroys_data());
+        let mut faults = Vec::from_iter(all.filter(counts));
+        faults.sort_by_key(|fault| (fault.from, fault.step, fault.proc));
+        // A step that cuts links gives a fault for each of them.
+        faults.dedup_by(|a, b| matches!((a.how, b.how), (How::Link(..), How::Link(..))) && a.step == b.step);
+        faults
     }
 
     /// Describes a fault in the past tense.
-    pub fn cause(&self, fault: &Fault) -> Cause {
+    pub fn describe(&self, fault: &Fault) -> String {
         let name = self.name(fault.proc);
-        let (kind, text) = match fault.how {
-            How::Killed => (CauseKind::WasDown, format!("{name} was killed")),
-            How::Stopped => (CauseKind::WasDown, format!("{name} was stopped")),
-            How::PowerLost => (CauseKind::WasDown, format!("{name} lost power")),
-            How::Failed => (CauseKind::WasDown, format!("{name} failed")),
-            How::Exited => (CauseKind::Exited, format!("{name} exited")),
-            How::Paused => (CauseKind::WasPaused, format!("{name} was paused")),
-            How::NewDisk => (CauseKind::NewDisk, format!("{name} got another disk")),
-            How::Disk(FaultKind::Slow(_)) => (CauseKind::SlowDisk, format!("the disk of {name} was slow")),
-            How::Disk(kind) => (CauseKind::DiskFault, format!("on the disk of {name}, {kind}")),
+        match fault.how {
+            How::Killed => format!("{name} was killed"),
+            How::Stopped => format!("{name} was stopped"),
+            How::PowerLost => format!("{name} lost power"),
+            How::Failed => format!("{name} failed"),
+            How::Exited => format!("{name} exited"),
+            How::Paused => format!("{name} was paused"),
+            How::NewDisk => format!("{name} got another disk"),
+            How::Disk(FaultKind::Slow(_)) => format!("the disk of {name} was slow"),
+            How::Disk(kind) => format!("on the disk of {name}, {kind}"),
             How::Intercepted(api) => {
                 let request = match api {
                     Api::Kafka(_) | Api::MetadataFetch => &a_request(api.name()),
@@ -251,24 +218,21 @@ impl RunHistory {
                     Api::OutputWrite => "a write to the output",
                     Api::FileWrite => "a file write",
                 };
-                (CauseKind::Intercepted, format!("{request} of {name} was intercepted"))
+                format!("{request} of {name} was intercepted")
             }
-            How::Obstructed(api, peer) => (
-                CauseKind::Intercepted,
-                format!("the {api} of {name} to {} was intercepted", self.name(peer)),
-            ),
+            How::Obstructed(api, peer) => {
+                format!("the {api} of {name} to {} was intercepted", self.name(peer))
+            }
             How::Link(kind, peer) => {
                 let peer = self.name(peer);
-                let text = match kind {
+                match kind {
                     LinkFaultKind::Cut => format!("the network between {name} and {peer} was cut"),
                     LinkFaultKind::Reset => format!("the connections between {name} and {peer} were reset"),
                     LinkFaultKind::Changed => format!("the link between {name} and {peer} was slow"),
                     LinkFaultKind::Unresolved => format!("{name} could not resolve the name of {peer}"),
-                };
-                return Cause { kind: CauseKind::WasCut, text, ..Cause::default() };
+                }
             }
-        };
-        Cause { kind, text, actor: Some(name.to_owned()), ..Cause::default() }
+        }
     }
 
     /// Returns the step that has injected a fault.
@@ -285,6 +249,8 @@ pub(crate) fn a_request(api: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use wire::ApiKey;
+
     use super::*;
 
     #[test]

@@ -1,11 +1,8 @@
-//! The history of a run: its steps, faults, processes, leaders and members. Outages, films, the explanations of findings
-//! and `ctl check` all take their causes from it. It needs no world, and its size does not depend on the traffic.
+//! The history of a run: its steps, faults, processes, leaders and members. Waits, films, the explanations of findings and
+//! `ctl check` read it. It needs no world, and its size does not depend on the traffic.
 
 mod chain;
-mod changes;
-mod commands;
 mod events;
-mod expiries;
 mod faults;
 mod leaders;
 mod members;
@@ -18,28 +15,22 @@ use std::sync::Arc;
 use account::{Cause, CauseKind, CausingStep, VerbKind};
 use broker_core::denial::Denial;
 use client::{ReportedError, TopicPartition};
-use scenario::{ClusterId, Step, Verb};
+use scenario::{ClusterId, Step};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::timer::Timer;
 use wire::{ApiKey, ErrorCode};
-use world::{FaultKind, ProcId, SentRequests, SimTime, World};
+use world::{FaultKind, ProcId, SimTime, World};
 
 pub(crate) use chain::Chain;
-pub(crate) use commands::Invocation;
-use expiries::Expiries;
-pub use expiries::Timeouts;
-pub(crate) use faults::a_request;
 pub use faults::{BLOCKS, Fault, HARMFUL_DELAY, How, LinkChange, LinkFaultKind, Period};
-pub(crate) use leaders::Election;
+pub(crate) use faults::{GRAVE, a_request};
 pub use leaders::Leaders;
-pub(crate) use members::{GroupHistory, MemberChange};
+pub(crate) use members::GroupHistory;
 pub(crate) use obstructions::NodeTraffic;
 use share::ErrorStreaks;
-pub(crate) use share::{ErrorShares, RECENT, covers_most};
+pub(crate) use share::{ErrorShares, RECENT};
 
-/// The error of a clock below which it is harmless.
-pub(crate) const HARMFUL_SKEW: Nanos = Nanos::from_secs(1);
 const MAX_DENIALS: usize = 32;
 /// The time after a refusal in which the abort of its transaction fails the other batches.
 const ABORT_DELAY: Nanos = Nanos::from_secs(2);
@@ -51,13 +42,9 @@ pub(crate) type StepId = usize;
 pub struct RunHistory {
     /// The steps that changed something.
     pub(crate) steps: Vec<StepRecord>,
-    /// The commands that may send further requests.
-    running_commands: Vec<(StepId, ProcId)>,
     /// Indexed by process id.
     processes: Vec<ProcessHistory>,
     nobody: ProcessHistory,
-    expiries: Expiries,
-    last_partition_change: Option<changes::Change>,
     links: Vec<(SimTime, Option<StepId>, LinkChange)>,
     pub(crate) groups: SortedMap<ClusterId, SortedMap<Arc<str>, GroupHistory>>,
     /// The transactional id of each producer id.
@@ -71,12 +58,10 @@ pub struct RunHistory {
     pub(crate) deleted_topics: SortedMap<(ClusterId, Arc<str>), Vec<SimTime>>,
     /// The last part of a key is the number of earlier topics of the same name.
     leaders: BTreeMap<(ClusterId, TopicPartition, usize), Leaders>,
-    /// The last time at which a controller has taken over. The first activation is `None`.
-    pub(crate) failovers: BTreeMap<ClusterId, Option<SimTime>>,
     /// The step of each intercept, by its rule's id.
     intercepts: Vec<StepId>,
     last_hit: Option<(SimTime, StepId)>,
-    /// Processes whose failure has no causes yet.
+    /// Processes whose failure has not been inspected yet.
     new_failures: Vec<ProcId>,
     is_finishing: bool,
     /// True while the final recovery takes so long that whatever still waits is an outage, although the steps are over.
@@ -92,14 +77,6 @@ pub(crate) struct StepRecord {
     pub verb: VerbKind,
     /// Its line in the timeline.
     pub text: String,
-    /// The arguments of a command.
-    words: Vec<String>,
-    /// What a command has sent.
-    requests: SentRequests,
-    /// The settings that a `start` changes.
-    pub settings: Vec<String>,
-    /// Whether a `start` gives its process another address.
-    pub has_address: bool,
 }
 
 impl StepRecord {
@@ -114,19 +91,17 @@ pub(crate) struct ProcessHistory {
     name: Arc<str>,
     host: Option<u32>,
     pub node: Option<(ClusterId, i32)>,
-    timeouts: Timeouts,
+    /// A node's `broker.session.timeout.ms`.
+    pub session_timeout: Nanos,
     faults: Vec<Fault>,
     /// The last start, with its step unless it was a restart or the start of the scenario.
     pub start: Option<(SimTime, Option<StepId>)>,
     /// Set if the process ended with an error of its own, until a step ends it.
     pub failure: Option<Failure>,
-    /// The last `start` that changed its address.
-    pub new_address: Option<StepId>,
-    /// The last step that resized its disk.
-    pub disk_size: Option<StepId>,
     /// The reason why a log directory went offline in this incarnation.
     pub offline_dir: Option<String>,
-    pub clock: Option<StepId>,
+    /// The last time at which a step has changed its clock.
+    pub clock_set_at: Option<SimTime>,
     /// The last time at which a leader has denied a fetch of this follower.
     pub fetch_denied_at: Option<SimTime>,
     /// The last timer at whose end a client has closed a connection.
@@ -139,8 +114,6 @@ pub(crate) struct ProcessHistory {
     pub failed_batch: Option<FailedBatch>,
     /// From the start of the last transaction in which a batch has failed, to that failure.
     pub failed_transaction: Option<Period>,
-    /// The last log recovery that a broker has begun.
-    pub recovery: Option<Recovery>,
     pub hit: Option<Hit>,
     /// The last poll whose records take time.
     pub work: Option<Work>,
@@ -155,18 +128,8 @@ pub(crate) struct ProcessHistory {
     pub transaction: Option<(Arc<str>, SimTime)>,
     /// The last transaction that it has committed in this incarnation.
     pub committed: Option<CommittedTransaction>,
-    /// The last time at which its application was held up in a call, and the reason.
+    /// The last time at which its application was held up in a call, and what it waited for.
     pub blocked: Option<(SimTime, Chain)>,
-    /// The last time at which its clock was known to be wrong, and by how much.
-    pub wrong_clock: Option<(SimTime, Nanos)>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Recovery {
-    /// One more than that of the previous recovery, if the process ended during that one. Otherwise 1.
-    pub attempt: u32,
-    pub duration: Nanos,
-    due: SimTime,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -181,7 +144,8 @@ pub(crate) struct Failure {
     pub at: SimTime,
     pub error: Option<ReportedError>,
     pub message: String,
-    pub causes: Option<Chain>,
+    /// The failure and the state that was found right after it.
+    pub state: Option<Chain>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -197,6 +161,12 @@ pub struct FailedBatch {
     pub topic: Arc<str>,
     pub partition: Option<i32>,
     pub error: ErrorCode,
+}
+
+impl FailedBatch {
+    pub(crate) fn topic_partition(&self) -> Option<TopicPartition> {
+        Some(TopicPartition { topic: self.topic.clone(), partition: self.partition? })
+    }
 }
 
 /// The last request of a client to a broker on which an intercept acted.
@@ -238,8 +208,8 @@ impl RunHistory {
         (process.name, process.host, process.node) = (name.clone(), Some(host), node);
     }
 
-    pub fn set_timeouts(&mut self, node: ProcId, timeouts: Timeouts) {
-        self.process_mut(node).timeouts = timeouts;
+    pub fn set_session_timeout(&mut self, node: ProcId, timeout: Nanos) {
+        self.process_mut(node).session_timeout = timeout;
     }
 
     pub fn name(&self, proc: ProcId) -> &str {
@@ -293,14 +263,14 @@ impl RunHistory {
         std::mem::take(&mut self.new_failures)
     }
 
-    pub(crate) fn set_failure_causes(&mut self, proc: ProcId, causes: Chain) {
+    pub(crate) fn set_failure_state(&mut self, proc: ProcId, state: Chain) {
         if let Some(failure) = &mut self.process_mut(proc).failure {
-            failure.causes = Some(causes);
+            failure.state = Some(state);
         }
     }
 
-    pub(crate) fn set_blocked(&mut self, proc: ProcId, at: SimTime, causes: Chain) {
-        self.process_mut(proc).blocked = Some((at, causes));
+    pub(crate) fn set_blocked(&mut self, proc: ProcId, at: SimTime, wait: Chain) {
+        self.process_mut(proc).blocked = Some((at, wait));
     }
 
     // --- steps
@@ -314,13 +284,6 @@ impl RunHistory {
             path: path.to_vec(),
             ..CausingStep::default()
         };
-        record
-            .settings
-            .extend(step.setting_changes.iter().flat_map(|it| it.set.keys().chain(&it.unset)).cloned());
-        record.has_address = step.address.is_some();
-        if let Verb::Command(command) = &step.verb {
-            record.words.clone_from(&command.words);
-        }
     }
 
     /// Records a step of a session, which has no place in a file.
@@ -328,8 +291,8 @@ impl RunHistory {
         self.push_step(at, verb, text);
     }
 
-    /// Returns true if steps with this verb are kept.
-    pub(crate) fn keeps(verb: VerbKind) -> bool {
+    /// Returns true if steps with this verb act on the cluster. Only those are kept.
+    pub fn keeps(verb: VerbKind) -> bool {
         use VerbKind::*;
         !matches!(verb, Wait | Expect | Show | Chaos | Type | Send | Roll)
     }
@@ -339,16 +302,7 @@ impl RunHistory {
             return None;
         }
         self.intercepts.extend((verb == VerbKind::Intercept).then_some(self.steps.len()));
-        self.steps.push(StepRecord {
-            place: CausingStep::default(),
-            at,
-            verb,
-            text: text.to_owned(),
-            words: Vec::new(),
-            requests: SentRequests::default(),
-            settings: Vec::new(),
-            has_address: false,
-        });
+        self.steps.push(StepRecord { place: CausingStep::default(), at, verb, text: text.to_owned() });
         self.steps.last_mut()
     }
 
@@ -368,35 +322,16 @@ impl RunHistory {
 
     /// Notes the end of the faults that disks no longer have.
     pub fn update_disk_faults(&mut self, world: &World) {
-        let step = self.last_step();
         for fault in self.processes.iter_mut().flat_map(|it| &mut it.faults).filter(|it| it.until.is_none()) {
             let How::Disk(kind) = fault.how else { continue };
             if world.disk(world.host_of(fault.proc)).faults().all(|it| it.kind != kind) {
-                (fault.until, fault.ended_by) = (Some(world.now()), step);
+                fault.until = Some(world.now());
             }
         }
     }
 
-    /// Notes which clocks are wrong, before a step that may repair them.
-    pub fn note_wrong_clocks(&mut self, world: &World) {
-        for (proc, process) in (0..).map(ProcId).zip(&mut self.processes) {
-            let skew = Nanos(world.clock_skew(world.host_of(proc)).unsigned_abs());
-            if skew >= HARMFUL_SKEW {
-                process.wrong_clock = Some((world.now(), skew));
-            }
-        }
-    }
-
-    pub fn add_disk_size(&mut self, proc: ProcId) {
-        self.process_mut(proc).disk_size = self.last_step();
-    }
-
-    pub fn add_clock_change(&mut self, proc: ProcId, change: &scenario::Clock) {
-        let is_large =
-            change.drift_ppm.is_some() || change.step.is_some_and(|it| it.unsigned_abs() >= HARMFUL_SKEW.0);
-        if is_large || self.process(proc).clock.is_none() {
-            self.process_mut(proc).clock = self.last_step();
-        }
+    pub fn add_clock_change(&mut self, at: SimTime, proc: ProcId) {
+        self.process_mut(proc).clock_set_at = Some(at);
     }
 }
 
@@ -405,28 +340,13 @@ impl ProcessHistory {
         self.faults.iter().copied().rfind(Fault::ends_process)
     }
 
-    /// Returns the last step that ended an earlier incarnation.
-    pub fn previous_end(&self) -> Option<StepId> {
-        self.faults.iter().rev().filter(|it| it.ends_process() && it.until.is_some()).find_map(|it| it.step)
+    pub fn paused_at(&self) -> Option<SimTime> {
+        self.faults.iter().rfind(|it| it.how == How::Paused).map(|pause| pause.from)
     }
 
-    pub fn new_disk(&self) -> Option<StepId> {
-        self.faults.iter().rfind(|it| it.how == How::NewDisk)?.step
-    }
-
-    pub fn pause(&self) -> Option<Fault> {
-        self.faults.iter().copied().rfind(|it| it.how == How::Paused && it.is_harmful())
-    }
-
-    fn begin_recovery(&mut self, at: SimTime, duration: Nanos) {
-        let unfinished = self.recovery.filter(|last| self.end().is_some_and(|end| end.from < last.due));
-        let attempt = unfinished.map_or(1, |last| last.attempt + 1);
-        self.recovery = Some(Recovery { attempt, duration, due: at + duration });
-    }
-
-    fn end_faults(&mut self, at: SimTime, step: Option<StepId>, ends: impl Fn(How) -> bool) {
+    fn end_faults(&mut self, at: SimTime, ends: impl Fn(How) -> bool) {
         for fault in self.faults.iter_mut().filter(|it| it.until.is_none() && ends(it.how)) {
-            (fault.until, fault.ended_by) = (Some(at), step);
+            fault.until = Some(at);
         }
     }
 
@@ -469,10 +389,4 @@ pub(crate) fn before(at: SimTime, span: Nanos) -> SimTime {
 
 pub(crate) fn seconds(at: SimTime) -> f64 {
     at.0 as f64 / 1e9
-}
-
-/// Converts the time of a step to that of the report. It is exact to the nanosecond: with the error of a subtraction, a
-/// step at 7.75 s would be printed as 7.7 s in a chain, and as 7.8 s in its proof.
-pub fn step_seconds_since(origin: SimTime, at_seconds: f64) -> f64 {
-    ((at_seconds * 1e9).round() - origin.0 as f64).max(0.0) / 1e9
 }

@@ -1,6 +1,5 @@
 //! Intercepts between nodes, as faults. Unlike a cut, each is in the way of only one kind of request.
 
-use account::VerbKind;
 use wire::ApiKey;
 use wire::sans_io::Nanos;
 use world::intercept::{Action, Api, Hit, Obstruction};
@@ -54,25 +53,19 @@ impl RunHistory {
         let how = How::Obstructed(hit.api, receiver);
         let faults = &mut self.process_mut(hit.client).faults;
         match faults.iter_mut().rfind(|it| it.step == Some(step) && it.how == how) {
-            Some(fault) => *fault = Fault { until, ended_by: None, ..*fault },
+            Some(fault) => fault.until = until,
             None => faults.push(Fault { delay, until, ..Fault::new(how, hit.client, at, Some(step)) }),
         }
     }
 
     pub(super) fn on_obstruction_ended(&mut self, at: SimTime, obstruction: &Obstruction) {
         let step = self.intercepts.get(obstruction.rule.0 as usize).copied();
-        let repair = self.last_step().filter(|id| {
-            let last = &self.steps[*id];
-            last.at == at && matches!(last.verb, VerbKind::Release | VerbKind::Heal)
-        });
-
         let how = How::Obstructed(obstruction.api, obstruction.receiver);
         let faults = &mut self.process_mut(obstruction.sender).faults;
         if let Some(fault) =
             faults.iter_mut().rfind(|it| it.step == step && it.how == how && it.until.is_none())
         {
             fault.until = Some(at);
-            fault.ended_by = repair;
         }
     }
 
@@ -86,15 +79,5 @@ impl RunHistory {
         self.faults_of(from).filter(
             move |it| matches!(it.how, How::Obstructed(api, peer) if peer == to && traffic.includes(api)),
         )
-    }
-
-    /// Returns all faults on the path of some traffic from one node to another, with those of both ends.
-    pub(crate) fn faults_on_traffic(
-        &self,
-        from: ProcId,
-        to: ProcId,
-        traffic: NodeTraffic,
-    ) -> impl Iterator<Item = Fault> {
-        self.faults_on_path(from, to, &[]).chain(self.obstructions(from, to, traffic))
     }
 }

@@ -1,8 +1,7 @@
-//! Measures how much of a wait, or of its messages, an error or a link of a chain accounts for.
+//! Measures how much of a wait, or of its messages, an error accounts for.
 //!
-//! Whatever was seen during a wait is not thereby its reason. A member that is busy for 20 ms does not explain a
-//! rebalance of three seconds, and one refused batch does not explain 400 messages that have timed out. So each is named
-//! only if it accounts for [most](is_most) of what it explains.
+//! One refused batch does not explain 400 messages that have timed out. So an error is named only if it accounts for
+//! [most](is_most) of them.
 
 use account::outage::is_most;
 use wire::ErrorCode;
@@ -18,7 +17,7 @@ pub(crate) const RECENT: Nanos = Nanos::from_secs(2);
 const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
 
 /// Returns true if `reason` lasts through most of `wait`. For an instant, it must include that instant.
-pub(crate) fn covers_most(reason: &Period, wait: &Period) -> bool {
+fn covers_most(reason: &Period, wait: &Period) -> bool {
     let from = *reason.start().max(wait.start());
     let to = *reason.end().min(wait.end());
     let length = wait.end().since(*wait.start());

@@ -225,9 +225,7 @@ fn longest_outage_causes(report: &RunReport, client: &str) -> Vec<Cause> {
     let own = report.outages.iter().filter(|outage| outage.client == client);
     let longest =
         own.max_by(|a, b| a.seconds().total_cmp(&b.seconds())).filter(|outage| outage.is_explained());
-    let causes = longest.into_iter().flat_map(|outage| outage.causes());
-    // The headline names the fault.
-    causes.take_while(|cause| cause.step.is_none()).cloned().collect()
+    longest.map_or_else(Vec::new, |outage| outage.causes().to_vec())
 }
 
 /// Returns true if the run did not reach its final read, so that losses are unknown. The expectations of `finally` come

@@ -29,6 +29,7 @@ pub fn remains<'a>(
         // A consumer may be behind for a reason of its own, which a remedy for its stall does not address.
         kind => other.kind != OutageKind::Behind || kind == OutageKind::Behind,
     };
+    let origin = |it: &OutageReport| (it.onsets().first().copied(), it.limiting_setting().cloned());
     let is_same = |other: &&OutageReport| {
         let from_seconds = original_time(other.from_seconds, original, trial);
         let other =
@@ -40,7 +41,7 @@ pub fn remains<'a>(
                 && from_seconds <= known.to_seconds
         };
         let is_neighbour = |known: &OutageReport| {
-            known.client == other.client && is_at(known) && known.causes().last() != outage.causes().last()
+            known.client == other.client && is_at(known) && origin(known) != origin(outage)
         };
         may_be_same(outage, &other, original) && (is_at(outage) || !original.outages.iter().any(is_neighbour))
     };
@@ -66,6 +67,20 @@ fn original_time(seconds: f64, original: &RunReport, trial: &RunReport) -> f64 {
     old_start + seconds - new_start
 }
 
+/// Returns the time that at least one of these outages covers. A change that only interrupts an outage has not shortened it.
+fn covered_seconds(outages: &[&OutageReport]) -> f64 {
+    let mut by_start = outages.to_vec();
+    by_start.sort_by(|a, b| a.from_seconds.total_cmp(&b.from_seconds));
+
+    let mut seconds = 0.0;
+    let mut counted_until = 0.0;
+    for outage in by_start {
+        seconds += (outage.to_seconds - outage.from_seconds.max(counted_until)).max(0.0);
+        counted_until = outage.to_seconds.max(counted_until);
+    }
+    seconds
+}
+
 /// How bad an outage is in one run.
 #[derive(Clone, Copy)]
 pub struct Extent {
@@ -83,7 +98,7 @@ impl Extent {
     pub fn of(outages: &[&OutageReport], run: &RunReport) -> Extent {
         let expired = run.ledger.unread.iter().filter(|it| it.reason == UnreadReason::Expired);
         Extent {
-            seconds: outages.iter().map(|it| it.seconds()).fold(0.0, f64::max),
+            seconds: covered_seconds(outages),
             failed: outages.iter().map(|it| it.unsuccessful()).sum(),
             has_event: outages.iter().any(|it| is_event(it)),
             has_ended: outages.iter().all(|it| it.ended),
@@ -91,8 +106,10 @@ impl Extent {
         }
     }
 
-    pub fn length_only(self) -> Extent {
-        Extent { failed: 0, has_event: false, ..self }
+    /// Measures only the length of a run's longest outage.
+    pub fn of_longest(run: &RunReport) -> Extent {
+        let seconds = run.outages.iter().map(OutageReport::seconds).fold(0.0, f64::max);
+        Extent { seconds, failed: 0, has_event: false, ..Extent::of(&Vec::from_iter(&run.outages), run) }
     }
 
     pub fn is_longer_than(self, other: Extent) -> bool {
@@ -159,5 +176,18 @@ impl Extent {
             );
         }
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_that_is_split_or_shared_counts_each_second_once() {
+        let outage =
+            |from_seconds, to_seconds| OutageReport { from_seconds, to_seconds, ..Default::default() };
+        assert_eq!(covered_seconds(&[&outage(53.0, 84.0), &outage(10.0, 52.0)]), 73.0);
+        assert_eq!(covered_seconds(&[&outage(10.0, 30.0), &outage(12.0, 20.0), &outage(25.0, 35.0)]), 25.0);
     }
 }

@@ -131,9 +131,8 @@ fn claim(violation: &ViolationReport, run: &RunReport) -> String {
 }
 
 fn longest_outage(original: &RunReport, changed: &RunReport) -> Option<Difference> {
-    let longest = |run: &RunReport| Extent::of(&Vec::from_iter(&run.outages), run).length_only();
-    let before = longest(original);
-    let after = longest(changed);
+    let before = Extent::of_longest(original);
+    let after = Extent::of_longest(changed);
 
     let text = match (before.is_gone(), after.is_gone()) {
         (true, true) => return None,

@@ -6,7 +6,7 @@ mod headline;
 use account::outage::{self, MAX_SHOWN};
 use account::plain::thousands;
 use account::{
-    ComparedRow, InvariantReport, InvariantStatus, OutageKind, OutageReport, RunReport, SideBySide,
+    ComparedRow, InvariantReport, OutageKind, OutageReport, OutcomeKind, RunReport, SideBySide,
     ViolationReport, invariant_title,
 };
 use scenario::Scenario;
@@ -122,12 +122,12 @@ fn invariant_names<'a>(original: &'a RunReport, changed: &'a RunReport) -> Vec<&
 /// Returns the words for a cell of the table, which can also follow "is".
 fn invariant_result(name: &str, run: &RunReport) -> &'static str {
     match run.invariants.iter().find(|it| it.name == name).map(InvariantReport::status) {
-        Some(InvariantStatus::Held) => "not broken",
-        Some(InvariantStatus::Broken) => BROKEN,
-        Some(InvariantStatus::NeverMeasured) => NEVER_MEASURED,
-        Some(InvariantStatus::Undecided) => "undecided",
-        Some(InvariantStatus::Reached) => "reached",
-        Some(InvariantStatus::NotReached) => NOT_REACHED,
+        Some(OutcomeKind::Held) => "not broken",
+        Some(OutcomeKind::Broken) => BROKEN,
+        Some(OutcomeKind::NeverMeasured) => NEVER_MEASURED,
+        Some(OutcomeKind::Undecided) => "undecided",
+        Some(OutcomeKind::Reached) => "reached",
+        Some(OutcomeKind::NotReached) => NOT_REACHED,
         None => "not checked",
     }
 }

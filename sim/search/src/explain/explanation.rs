@@ -8,7 +8,7 @@ use history::run::Fault;
 use sim::observer::recording::{Fact, FactKind, MAX_FACTS, Recording};
 use wire::TopicPartition;
 use wire::sorted::SortedSet;
-use world::{ProcId, SimTime};
+use world::SimTime;
 
 const MAX_SENTENCES: usize = 5;
 const MAX_ROWS: usize = 14;
@@ -44,13 +44,10 @@ pub fn build(context: &Context<'_>) -> Explanation {
         } else {
             None
         };
-        let procs: SortedSet<ProcId> = facts.iter().map(|fact| fact.proc).chain(node).collect();
-        let faults = procs.iter().flat_map(|proc| recording.history.faults_of(*proc));
+        let procs = SortedSet::from_iter(facts.iter().map(|fact| fact.proc).chain(node));
         let faults =
-            faults.filter(|it| it.from <= context.found_at && (it.is_harmful() || it.destroys_data()));
+            recording.history.faults_among(&Vec::from_iter(procs), &(SimTime::ZERO..=context.found_at));
         let shown = facts.iter().filter(|it| it.at >= context.origin || violation.subject == Subject::Quorum);
-        let mut faults: Vec<Fault> = faults.collect();
-        faults.sort_by_key(|fault| fault.from);
         let sequel = match violation.checker {
             // With `acks=0`, no broker may ever have appended the message.
             Checker::LostWrite => context.describe(&faults),
@@ -65,7 +62,7 @@ pub fn build(context: &Context<'_>) -> Explanation {
     let own =
         if violation.checker == Checker::LostWrite && life.ack.is_some() { "" } else { &violation.text };
     let mut sentences: Vec<String> = own.split_inclusive(". ").map(|it| it.trim().to_owned()).collect();
-    let (faults, election) = life.causes(context).unwrap_or_default();
+    let (faults, election) = life.circumstances(context).unwrap_or_default();
     let summary = life.summarize_loss(context, election.as_ref()).unwrap_or_else(|| violation.text.clone());
     let gone = election.as_ref().map(|it| it.at).or(life.removals.last().map(|it| it.at));
     let lost_at_seconds =
@@ -192,8 +189,9 @@ impl<'a> Life<'a> {
         Some(life)
     }
 
-    /// Returns the faults behind the loss of the record, and the election of the leader that lacked it.
-    fn causes(&self, context: &Context<'_>) -> Option<(Vec<Fault>, Option<Election>)> {
+    /// Returns the faults that the brokers concerned had until the record was gone, and the election of the leader that
+    /// lacked it.
+    fn circumstances(&self, context: &Context<'_>) -> Option<(Vec<Fault>, Option<Election>)> {
         let (Recording { history, cluster, .. }, at) = (context.recording, self.written.at);
         let Subject::Partition(topic, number) = &context.violation.subject else { return None };
         let partition = TopicPartition::new(&**topic, *number);
@@ -207,8 +205,13 @@ impl<'a> Life<'a> {
         );
         let removed = successor.map(|term| term.at).or(self.removals.last().map(|it| it.at));
         let gone = removed.or(is_lost.then_some(context.found_at))?;
-        let followers: Vec<ProcId> = self.copies.iter().map(|it| it.proc).collect();
-        let faults = history.behind_loss((*cluster, leaders), &record, &followers, gone);
+
+        let next = successor.and_then(|term| history.node(*cluster, term.broker));
+        let holders = self.copies.iter().chain([&self.written]).map(|it| it.proc);
+        let procs = Vec::from_iter(SortedSet::from_iter(holders.chain(next)));
+        // A deposed leader can write a record after the election.
+        let faults = history.faults_among(&procs, &(at.min(gone)..=at.max(gone)));
+
         let election = successor.map(|term| Election {
             at: term.at,
             broker: term.broker,
@@ -317,7 +320,7 @@ impl Context<'_> {
 
     fn describe(&self, faults: &[Fault]) -> Option<String> {
         let describe = |together: &[Fault]| {
-            let texts = together.iter().map(|it| self.recording.history.cause(it).text);
+            let texts = together.iter().map(|it| self.recording.history.describe(it));
             format!("at {} {}", self.time(together[0].from), condense::list(texts, " and "))
         };
         let parts: Vec<String> = faults.chunk_by(|one, next| one.from == next.from).map(describe).collect();
@@ -334,9 +337,10 @@ impl Context<'_> {
             offsets,
         };
         let faults = faults.iter().map(|fault| {
-            let cause = history.step_of(fault).unwrap_or_else(|| history.cause(fault));
-            let actor = cause.step.as_ref().map_or(history.name(fault.proc), |step| &step.label);
-            row(fault.from, actor, cause.text, String::new())
+            let step = history.step_of(fault).and_then(|cause| Some((cause.step?.label, cause.text)));
+            let (actor, text) =
+                step.unwrap_or_else(|| (history.name(fault.proc).to_owned(), history.describe(fault)));
+            row(fault.from, &actor, text, String::new())
         });
         let facts = facts.iter().map(|it| row(it.at, self.name(it), it.text.clone(), it.offsets.clone()));
         let mut rows: Vec<KeyEventRow> = faults.chain(facts).collect();

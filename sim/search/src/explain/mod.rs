@@ -82,7 +82,8 @@ pub(crate) fn remedy(
 
     let mut remedies = crate::remedy::finding::candidates(scenario, finding);
     if let Some(invariant) = original.invariant_of(&violations[0]) {
-        remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes()));
+        let proof = violations[0].proof.as_ref();
+        remedies.extend(crate::remedy::finding::for_invariant(scenario, finding, invariant.causes(), proof));
     }
 
     // A group that has missed messages has also lost its position, and the chain of that outage names the settings.

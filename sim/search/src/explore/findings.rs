@@ -141,13 +141,9 @@ fn has_exception_of_kafka(report: &RunReport) -> bool {
     report.scope.kafka_version.is_some() && errors.any(|name| name == ErrorCode::UNKNOWN_SERVER_ERROR.name())
 }
 
-/// Describes an outage with the longest of its chains that has no end.
+/// Describes an outage whose wait is unknown, with its client's last request.
 fn describe_unexplained(outage: &OutageReport) -> String {
-    let open = outage.phases.iter().filter(|phase| !phase.is_explained());
-    let longest = open.max_by(|a, b| a.total_seconds.total_cmp(&b.total_seconds));
-    let causes =
-        longest.map_or(String::new(), |phase| format!("; {}", account::outage::because(&phase.causes)));
-    format!("{}{causes}", account::outage::summary(outage))
+    format!("{}; {}", account::outage::summary(outage), account::outage::because(outage.causes()))
 }
 
 /// Returns the command line that runs a seed's scenario.

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use account::{InvariantKind, InvariantStatus, Verdict};
+use account::{InvariantKind, OutcomeKind, ProblemKind, Verdict};
 use checkers::Checker;
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
-use sim::runner::{Mismatch, Outcome, RunError};
+use sim::runner::{Outcome, RunError};
 
 use super::branch::FaultPlan;
 use crate::sweep::failures::FailureKind;
@@ -74,8 +74,8 @@ impl Question {
             Question::Loss | Question::Duplicates => (report.counts().unchecked == 0).then_some(true),
             Question::Invariant(name) => match report.invariants.iter().find(|it| it.name == *name)?.status()
             {
-                InvariantStatus::Held => Some(true),
-                InvariantStatus::Broken => Some(false),
+                OutcomeKind::Held => Some(true),
+                OutcomeKind::Broken => Some(false),
                 _ => None,
             },
             Question::Checks if report.verdict == Verdict::Undecided => None,
@@ -92,10 +92,10 @@ fn passes_other_checks(outcome: &Outcome) -> bool {
         return report.verdict == Verdict::Pass;
     }
 
-    match outcome.mismatch {
-        _ if report.deciding_invariant().is_some_and(|it| it.status() == InvariantStatus::Broken) => true,
-        Some(Mismatch::Loss) => true,
-        Some(Mismatch::Unexpected(index)) => match outcome.findings[index].violation.checker {
+    match report.mismatch() {
+        _ if report.deciding_invariant().is_some_and(|it| it.status() == OutcomeKind::Broken) => true,
+        Some(ProblemKind::Loss) => true,
+        Some(ProblemKind::Unexpected(index)) => match outcome.findings[*index].violation.checker {
             Checker::LostWrite => report.counts().lost > 0,
             checker => checker == Checker::Duplicate,
         },

@@ -25,8 +25,9 @@ pub(super) struct Clues<'a> {
     pub until_seconds: f64,
     /// The start of an outage.
     pub onset_seconds: Option<f64>,
-    /// The steps at which its chains of causes end, the main one first.
-    pub roots: Vec<&'a CausingStep>,
+    /// The times of the steps that its evidence names, the likeliest first: those of earlier proofs, and those at which the
+    /// conditions of its waits began.
+    pub onsets: Vec<f64>,
     /// The key events of its explanation, among which are the faults behind a loss.
     pub rows: Vec<&'a KeyEventRow>,
     /// The processes in its explanation.
@@ -44,10 +45,12 @@ enum Harm {
 /// A step that may be a cause. The order of the fields puts the most likely one first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Suspect {
-    /// Its position in [`Clues::roots`], which the steps in [`Clues::rows`] follow, or `usize::MAX`.
-    root: usize,
+    /// Its position in [`Clues::onsets`], which the steps in [`Clues::rows`] follow, or `usize::MAX`.
+    clue: usize,
     only_delays: bool,
     is_bystander: bool,
+    /// True for a step during an outage, which can only have prolonged it.
+    is_late: bool,
     harm: Harm,
     index: Reverse<usize>,
     is_one_of_many: bool,
@@ -62,7 +65,7 @@ impl Suspect {
 
     /// Returns true if the evidence of the run names the step.
     pub fn is_named(&self) -> bool {
-        self.root != usize::MAX
+        self.clue != usize::MAX
     }
 
     /// Returns true if no known mechanism leads from the step to the symptom, so that it may matter by chance. Among
@@ -81,18 +84,22 @@ pub(super) fn ranked(log: &StepLog, clues: &Clues<'_>) -> Vec<Suspect> {
     let mut suspects = Vec::new();
     for (index, executed) in log.steps[..count].iter().take_while(is_in_time).enumerate() {
         let is_its_row = |row: &&KeyEventRow| {
-            row.event == executed.cause.text
-                && (row.at_seconds - executed.place().at_seconds).abs() < CausingStep::ROUNDING
+            row.event == executed.cause.text && executed.place().is_at_time(row.at_seconds)
         };
-        let root = clues.roots.iter().position(|root| root.is_at(executed.place()));
-        let root = root.or_else(|| clues.rows.iter().any(is_its_row).then_some(clues.roots.len()));
-        let Some(harm) = harm(executed, &log.steps[index..]).or(root.map(|_| Harm::Delays)) else { continue };
+        let is_row = clues.rows.iter().any(is_its_row);
+        let Some(harm) = harm(executed, &log.steps[index..]).or(is_row.then_some(Harm::Delays)) else {
+            continue;
+        };
+        let clue = clues.onsets.iter().position(|onset| executed.place().is_at_time(*onset));
+        let clue = clue.or(is_row.then_some(clues.onsets.len()));
+
         let mut names = executed.targets.iter().flat_map(|(_, names)| names);
         suspects.push(Suspect {
-            root: root.unwrap_or(usize::MAX),
+            clue: clue.unwrap_or(usize::MAX),
             only_delays: harm == Harm::Delays,
             is_bystander: !executed.targets.is_empty()
                 && !names.any(|it| clues.actors.contains(&it.as_str())),
+            is_late: clues.onset_seconds.is_some_and(|onset| is_after(executed, onset + AT_ONCE)),
             harm,
             index: Reverse(index),
             is_one_of_many: false,

@@ -1,7 +1,7 @@
 //! Recognises a finding, an outage or a failure of one run in another run of the same seed.
 
 use account::proof::{ProvedSymptom, Seen};
-use account::{InvariantReport, InvariantStatus, OutageKind, OutageReport, RunReport, ViolationReport};
+use account::{Cause, InvariantReport, OutageKind, OutageReport, OutcomeKind, RunReport, ViolationReport};
 use checkers::suite::Finding;
 use scenario::secrets::Secrets;
 use scenario::{ClientKind, Scenario};
@@ -76,33 +76,30 @@ impl<'a> Symptom<'a> {
                 let rows = related().flat_map(|it| &it.analysis).flat_map(|analysis| &analysis.rows);
                 let proofs = related().filter(|it| it.reason == finding.reason).flat_map(|it| &it.proof);
                 let chain = original.invariant_of(finding).map_or(&[][..], InvariantReport::causes);
-                let causes = proofs.flat_map(|proof| &proof.faults).chain(chain);
-                let actors = chain.iter().filter_map(|cause| cause.actor.as_deref());
+                let causes = proofs.flat_map(|proof| &proof.faults).chain(chain.iter().rev());
+                let actors = chain.iter().flat_map(processes);
                 Clues {
                     until_seconds: finding.at_seconds + messages::delay_of_first(found),
                     onset_seconds: None,
-                    roots: causes.flat_map(|cause| &cause.step).collect(),
+                    onsets: causes.flat_map(onsets).collect(),
                     rows: rows.clone().collect(),
                     actors: rows.map(|row| row.actor.as_str()).chain(actors).collect(),
                 }
             }
-            Symptom::Outage(outage, _) => {
-                let causes = || outage.causes().iter().chain(outage.phases.iter().flat_map(|it| &it.causes));
-                Clues {
-                    until_seconds: outage.to_seconds,
-                    onset_seconds: Some(outage.from_seconds),
-                    roots: causes().filter_map(|cause| cause.step.as_ref()).collect(),
-                    rows: Vec::new(),
-                    actors: causes().filter_map(|cause| cause.actor.as_deref()).collect(),
-                }
-            }
+            Symptom::Outage(outage, _) => Clues {
+                until_seconds: outage.to_seconds,
+                onset_seconds: Some(outage.from_seconds),
+                onsets: outage.onsets(),
+                rows: Vec::new(),
+                actors: outage.phases.iter().flat_map(|phase| &phase.causes).flat_map(processes).collect(),
+            },
             Symptom::Failure(_) => {
                 let proofs = original.violations.iter().filter_map(|finding| finding.proof.as_ref());
-                let chains = original.outages.iter().rev().flat_map(OutageReport::causes);
                 let causes =
-                    proofs.flat_map(|proof| &proof.faults).chain(&original.unsettled.causes).chain(chains);
-                let roots = causes.filter_map(|cause| cause.step.as_ref()).collect();
-                Clues { until_seconds: f64::INFINITY, roots, ..Clues::default() }
+                    proofs.flat_map(|proof| &proof.faults).chain(original.unsettled.causes.iter().rev());
+                let of_outages = original.outages.iter().rev().flat_map(OutageReport::onsets);
+                let onsets = causes.flat_map(onsets).chain(of_outages).collect();
+                Clues { until_seconds: f64::INFINITY, onsets, ..Clues::default() }
             }
         }
     }
@@ -146,6 +143,15 @@ impl<'a> Symptom<'a> {
     }
 }
 
+/// Returns the time of a step, or those at which a condition began.
+fn onsets(cause: &Cause) -> impl Iterator<Item = f64> {
+    cause.step.iter().map(|step| step.at_seconds).chain(cause.onsets.iter().copied())
+}
+
+fn processes(cause: &Cause) -> impl Iterator<Item = &str> {
+    cause.actor.iter().chain(&cause.nodes).map(String::as_str)
+}
+
 fn rest_of_finding(
     finding: &ViolationReport,
     found: &Finding,
@@ -187,7 +193,7 @@ fn rest_of_failure(failure: &RunFailure, other: Option<&RunFailure>, secrets: &S
 /// Returns false if another run lacks the finding of an invariant only because it had nothing to measure.
 pub(crate) fn is_measured(finding: &ViolationReport, other: &RunReport) -> bool {
     finding.invariant().is_none()
-        || other.invariant_of(finding).is_some_and(|it| it.status() != InvariantStatus::NeverMeasured)
+        || other.invariant_of(finding).is_some_and(|it| it.status() != OutcomeKind::NeverMeasured)
 }
 
 fn is_like_finding(finding: &ViolationReport, other: &ViolationReport, original: &RunReport) -> bool {
@@ -244,7 +250,7 @@ fn counterparts<'a>(
         !overlaps && similar.any(|it| distance(it) + margin < distance(outage))
     };
     // A setting causes its outages again and again, so any of them is this one.
-    let repeats = outage.causes().last().is_some_and(|root| root.step.is_none());
+    let repeats = outage.limiting_setting().is_some();
     let is_of_next_fault = |other: &OutageReport| {
         other.from_seconds > outage.to_seconds && next_fault.is_some_and(|at| other.to_seconds >= at)
     };
@@ -313,8 +319,7 @@ fn share_time(outage: &OutageReport, other: &OutageReport) -> bool {
 
 /// A wait that a setting causes again and again has only moved if it is at another time.
 fn has_moved(outage: &OutageReport, other: &OutageReport) -> bool {
-    let setting = |of: &OutageReport| of.causes().last().and_then(|root| root.setting.clone());
-    setting(outage).is_some() && setting(outage) == setting(other)
+    outage.limiting_setting().is_some() && outage.limiting_setting() == other.limiting_setting()
 }
 
 /// Returns the seconds of an outage in which its client also waits in another run.

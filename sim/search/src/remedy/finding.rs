@@ -1,6 +1,6 @@
 //! The changes that may prevent a checker's finding.
 
-use account::Cause;
+use account::{Cause, Proof};
 use checkers::suite::Finding;
 use checkers::{Checker, ExemptionKind};
 use scenario::{ClientKind, Scenario};
@@ -55,7 +55,12 @@ pub fn candidates(scenario: &Scenario, finding: &Finding) -> Vec<Remedy> {
 }
 
 /// Returns the further candidates for one of the scenario's own invariants, which has a chain of causes like an outage.
-pub(crate) fn for_invariant(scenario: &Scenario, finding: &Finding, causes: &[Cause]) -> Vec<Remedy> {
+pub(crate) fn for_invariant(
+    scenario: &Scenario,
+    finding: &Finding,
+    causes: &[Cause],
+    proof: Option<&Proof>,
+) -> Vec<Remedy> {
     let one_more_replica = || {
         let topic = finding.violation.partition()?.topic.to_string();
         let count = SAFE_REPLICAS.max(replicas(scenario, &topic)? + 1);
@@ -64,7 +69,7 @@ pub(crate) fn for_invariant(scenario: &Scenario, finding: &Finding, causes: &[Ca
 
     // No client waits, and an invariant may allow no time at all, so timers get their least values.
     let waiter = Waiter { process: "", wait_ms: 0 };
-    let candidates = super::outage::for_chain(scenario, causes, Some(scenario.cluster.id), waiter);
+    let candidates = super::outage::for_chain(scenario, causes, proof, Some(scenario.cluster.id), waiter);
     let mut all: Vec<Remedy> = candidates.into_iter().map(|candidate| candidate.remedy).collect();
     all.extend(one_more_replica());
     let holds = |remedy: Remedy| Remedy { text: format!("{}, the invariant holds", remedy.text), ..remedy };

@@ -1,6 +1,6 @@
-//! The changes that address the causes of an outage, in the order in which they are tried.
+//! The changes that address an outage's waits and its cause, in the order in which they are tried.
 
-use account::{Cause, CauseKind, OutageReport, Setting};
+use account::{Cause, CauseKind, OutageReport, Proof, Setting};
 use scenario::{BROKER_PORT, ClusterId, Scenario};
 
 use super::change::StepEdit;
@@ -17,6 +17,8 @@ const AVOIDED_BY_STOP: [CauseKind; 5] = [
     CauseKind::LogRecovery,
     CauseKind::TransactionTimeout,
 ];
+/// A shorter phase is a client on its way from one wait to the next.
+const MIN_PHASE_SECONDS: f64 = 1.0;
 const RECOVERY_THREADS: u32 = 8;
 /// A slow consumer gets up to this many times its instances.
 const MORE_INSTANCES: u32 = 8;
@@ -40,28 +42,37 @@ impl From<Remedy> for Candidate {
     }
 }
 
-/// Returns the experiments on the settings that the causes of an outage name, and then the other changes.
+/// Returns the changes for the main phase of an outage, then those for all its timers at once, and last those for its other
+/// phases.
 pub fn candidates(scenario: &Scenario, outage: &OutageReport) -> Vec<Candidate> {
     let own = outage.partitions.first().map(|partition| scenario.split_name(partition).0);
     let waiter = Waiter { process: &outage.client, wait_ms: (outage.seconds() * 1e3) as u64 };
-    let mut all = for_chain(scenario, outage.causes(), own, waiter);
+    let proof = outage.proof.as_ref();
+    let mut all = for_chain(scenario, outage.causes(), proof, own, waiter);
 
     let view = scenario.seen_from(own.unwrap_or(scenario.cluster.id));
     all.extend(all_timers(&view, outage, waiter).map(Candidate::from));
+    for phase in
+        outage.phases_by_weight().into_iter().skip(1).filter(|it| it.total_seconds >= MIN_PHASE_SECONDS)
+    {
+        let others = for_chain(scenario, &phase.causes, proof, own, waiter);
+        all.extend(others.into_iter().map(|candidate| Candidate::from(candidate.remedy)));
+    }
     all
 }
 
-/// Returns the candidates for a chain of causes, those in the cluster `own` first.
+/// Returns the candidates for a wait and for the step that its proof names, those in the cluster `own` first.
 pub(super) fn for_chain(
     scenario: &Scenario,
     causes: &[Cause],
+    proof: Option<&Proof>,
     own: Option<ClusterId>,
     waiter: Waiter<'_>,
 ) -> Vec<Candidate> {
     let mut views: Vec<Scenario> = scenario.clusters().map(|it| scenario.seen_from(it.id)).collect();
     views.sort_by_key(|view| Some(view.cluster.id) != own);
 
-    let root = causes.last().and_then(|cause| cause.step.as_ref());
+    let root = proof.and_then(|proof| proof.last_steps().pop()?.step.as_ref());
     let edit_root = |edit| remedy(scenario, &[Change::Step { path: root?.path.clone(), edit }]);
     let mut others = Vec::new();
     if causes.iter().any(|cause| AVOIDED_BY_STOP.contains(&cause.kind)) {

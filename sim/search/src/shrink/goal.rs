@@ -1,7 +1,7 @@
 //! The failure that a shrunk scenario must reproduce.
 
-use account::{RunReport, Verdict, ViolationReport};
-use sim::runner::{Mismatch, Outcome, RunFailure, StepFailure};
+use account::{ProblemKind, RunReport, Verdict, ViolationReport};
+use sim::runner::{Outcome, RunFailure, StepFailure};
 
 /// The result of running a candidate scenario.
 #[derive(Clone, Debug)]
@@ -11,21 +11,20 @@ pub struct CandidateRun {
     pub waits: Vec<String>,
     /// The reason why the run ended early.
     pub failure: Option<RunFailure>,
-    /// How the findings differ from what the scenario allows.
-    pub mismatch: Option<Mismatch>,
 }
 
 impl From<Outcome> for CandidateRun {
     fn from(outcome: Outcome) -> CandidateRun {
-        let Outcome { report, waits, failure, mismatch, .. } = outcome;
-        CandidateRun { report, waits, failure, mismatch }
+        let Outcome { report, waits, failure, .. } = outcome;
+        CandidateRun { report, waits, failure }
     }
 }
 
 impl CandidateRun {
     /// Returns true if the verdict is due to a finding that the scenario requires and the run lacks.
     fn lacks_finding(&self) -> bool {
-        self.report.verdict == Verdict::Violation && matches!(self.mismatch, Some(Mismatch::Missing(_)))
+        self.report.verdict == Verdict::Violation
+            && matches!(self.report.mismatch(), Some(ProblemKind::Missing(_)))
     }
 }
 
@@ -122,18 +121,16 @@ impl Goal {
         };
         match verdict {
             Verdict::Crash => goal(None, report.reason.as_deref().map(mask_numbers)),
-            Verdict::Violation => match &run.mismatch {
-                Some(Mismatch::Unexpected(index))
+            Verdict::Violation => match report.mismatch() {
+                Some(ProblemKind::Unexpected(index))
                     if !report.violations[*index].guaranteed
                         || report.deciding_invariant().is_some()
                         || !is_about_first_guarantee(*index) =>
                 {
                     goal(Some(&report.violations[*index]), None)
                 }
-                Some(Mismatch::Missing(_) | Mismatch::Loss) => goal(None, None),
-                Some(Mismatch::Unexpected(_)) | None => {
-                    goal(broken_guarantee.or(report.violations.first()), None)
-                }
+                Some(ProblemKind::Missing(_) | ProblemKind::Loss) => goal(None, None),
+                _ => goal(broken_guarantee.or(report.violations.first()), None),
             },
             Verdict::Liveness | Verdict::Expectation | Verdict::Undecided => {
                 // A checker's finding is more specific than the point at which the run got stuck.

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use account::plain::counted;
-use account::{Check, Finding, INVARIANT, InvariantKind, InvariantStatus, Remark, Verdict, invariant_title};
+use account::{Check, Finding, INVARIANT, InvariantKind, OutcomeKind, Remark, Verdict, invariant_title};
 use reports::ci::{SKIPPED, Suite, UNREACHED_INVARIANT};
 
 use super::explanation::{self, Reruns};
@@ -185,11 +185,11 @@ impl CaseRuns<'_> {
             return Check::new(name, Verdict::of(own.verdicts.iter().copied()), remarks);
         }
 
-        if own.outcomes.contains(&InvariantStatus::Broken) {
+        if own.outcomes.contains(&OutcomeKind::Broken) {
             Check::excused(name, "it broke, but no run is recorded as failing for it")
-        } else if own.outcomes.contains(&InvariantStatus::Held) {
+        } else if own.outcomes.contains(&OutcomeKind::Held) {
             Check::held(name)
-        } else if tally.count(InvariantStatus::Held) + tally.count(InvariantStatus::Broken) > 0 {
+        } else if tally.count(OutcomeKind::Held) + tally.count(OutcomeKind::Broken) > 0 {
             Check::excused(name, "only the runs of other variants have decided it")
         } else {
             let remark =

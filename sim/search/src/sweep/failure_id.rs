@@ -6,11 +6,11 @@
 use std::fmt::{self, Display};
 
 use account::scope::Unapplied;
-use account::{RunReport, Verdict};
+use account::{ProblemKind, RunReport, Verdict};
 use checkers::{Detail, ExemptionKind};
 use serde::{Deserialize, Serialize};
 use sim::runner::experiment::Ending;
-use sim::runner::{Mismatch, Outcome, RunFailure};
+use sim::runner::{Outcome, RunFailure};
 
 use super::failures::FailureKind;
 
@@ -109,12 +109,12 @@ impl FailureId {
 
     fn deciding(outcome: &Outcome) -> Option<FailureId> {
         let Some(kind) = FailureKind::of(outcome) else {
-            return match (&outcome.failure, &outcome.mismatch) {
+            return match (&outcome.failure, outcome.report.mismatch()) {
                 (Some(RunFailure::Crash(panic)), _) => {
                     let file = panic.rsplit([' ', '(', '/', '\\', ':']).find(|word| word.ends_with(".rs"))?;
                     Some(FailureId::Assertion { file: file.to_owned() })
                 }
-                (None, Some(Mismatch::Loss)) => Some(FailureId::Loss),
+                (None, Some(ProblemKind::Loss)) => Some(FailureId::Loss),
                 _ => None,
             };
         };

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use account::Verdict;
 use account::plain::thousands;
+use account::{ProblemKind, Verdict};
 use checkers::Detail;
 use serde::{Deserialize, Serialize};
-use sim::runner::{Mismatch, Outcome, RunFailure};
+use sim::runner::{Outcome, RunFailure};
 
 use super::plan::Plan;
 use super::summary::RunSummary;
@@ -68,7 +68,7 @@ impl FailureKind {
             .map(|finding| finding.primary(all));
         let broken = all.iter().position(|finding| Some(finding) == primary);
         let step = report.steps.iter().find(|step| step.fails_run());
-        Some(match (&outcome.failure, &outcome.mismatch) {
+        Some(match (&outcome.failure, outcome.report.mismatch()) {
             (Some(RunFailure::Crash(_) | RunFailure::CpuLimit(_) | RunFailure::Interrupted), _) => {
                 return None;
             }
@@ -84,12 +84,16 @@ impl FailureKind {
                     FailureKind::Stuck { cause: cause.map(|cause| cause.kind.name().to_owned()) }
                 }
             },
-            (None, Some(Mismatch::Unexpected(index))) => FailureKind::of_finding(outcome, *index),
-            (None, Some(Mismatch::Missing(checker))) => {
+            (None, Some(ProblemKind::Unexpected(index))) => FailureKind::of_finding(outcome, *index),
+            (None, Some(ProblemKind::Missing(checker))) => {
                 FailureKind::MissingFinding { checker: checker.clone() }
             }
-            (None, None) if outcome.only_lacks_progress => FailureKind::IdleClient,
-            (None, Some(Mismatch::Loss) | None) => return None,
+            (None, None)
+                if report.unsettled.problems.iter().any(|it| it.kind == ProblemKind::IdleClients) =>
+            {
+                FailureKind::IdleClient
+            }
+            (None, _) => return None,
         })
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use account::plain::{counted, thousands};
-use account::{Extreme, InvariantKind, InvariantReport, InvariantStatus, Side, Verdict};
+use account::{Extreme, InvariantKind, InvariantReport, OutcomeKind, Side, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::failures::SeedList;
@@ -15,7 +15,7 @@ pub struct InvariantSummary {
     pub name: String,
     pub kind: InvariantKind,
     pub line: usize,
-    pub outcome: InvariantStatus,
+    pub outcome: OutcomeKind,
     /// With a grace, the longest breach is one of these.
     pub closest: Vec<Margin>,
     pub unmeasured_seconds: f64,
@@ -82,7 +82,7 @@ pub struct InvariantTally {
     pub kind: InvariantKind,
     pub line: usize,
     /// The number of runs with each outcome.
-    pub outcomes: BTreeMap<InvariantStatus, u64>,
+    pub outcomes: BTreeMap<OutcomeKind, u64>,
     /// By label and side. Of equal values, that of the first run counts.
     pub closest: BTreeMap<(String, Side), (Margin, RunKey)>,
     /// The number of runs that had a time without a measurement.
@@ -94,7 +94,7 @@ pub struct InvariantTally {
 /// One invariant in the runs of one case.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CaseTally {
-    pub outcomes: BTreeSet<InvariantStatus>,
+    pub outcomes: BTreeSet<OutcomeKind>,
     /// The runs that have failed for the invariant, and their verdicts.
     pub failed: SeedList,
     pub verdicts: BTreeSet<Verdict>,
@@ -157,19 +157,19 @@ impl InvariantTally {
         self.outcomes.values().sum()
     }
 
-    pub fn count(&self, outcome: InvariantStatus) -> u64 {
+    pub fn count(&self, outcome: OutcomeKind) -> u64 {
         self.outcomes.get(&outcome).copied().unwrap_or(0)
     }
 
     pub fn is_unreached(&self) -> bool {
-        self.kind == InvariantKind::Sometimes && self.count(InvariantStatus::Reached) == 0
+        self.kind == InvariantKind::Sometimes && self.count(OutcomeKind::Reached) == 0
     }
 
     /// Returns a line such as `"two copies" held in 20 runs: ISR size lowest 2, seed 17`.
     pub fn describe(&self, name_run: impl Fn(RunKey) -> String) -> String {
         let (verb, count) = match self.kind {
-            InvariantKind::Sometimes => ("was reached", self.count(InvariantStatus::Reached)),
-            InvariantKind::Always | InvariantKind::Never => ("held", self.count(InvariantStatus::Held)),
+            InvariantKind::Sometimes => ("was reached", self.count(OutcomeKind::Reached)),
+            InvariantKind::Always | InvariantKind::Never => ("held", self.count(OutcomeKind::Held)),
         };
         let share = if count == self.runs() { String::new() } else { format!("{} of ", thousands(count)) };
 
@@ -178,8 +178,8 @@ impl InvariantTally {
         // A run stops watching a `sometimes` that it has reached, so its values say nothing.
         let has_margins = self.kind != InvariantKind::Sometimes || self.is_unreached();
         let mut details: Vec<String> = closest.filter(|_| has_margins).collect();
-        if self.count(InvariantStatus::Undecided) > 0 {
-            details.push(format!("undecided in {}", counted(self.count(InvariantStatus::Undecided), "run")));
+        if self.count(OutcomeKind::Undecided) > 0 {
+            details.push(format!("undecided in {}", counted(self.count(OutcomeKind::Undecided), "run")));
         }
         if self.runs_with_gaps > 0 {
             details.push(format!("at times not measured in {}", counted(self.runs_with_gaps, "run")));
@@ -208,7 +208,7 @@ mod tests {
                     name: "two copies".to_owned(),
                     kind: InvariantKind::Always,
                     line: 4,
-                    outcome: InvariantStatus::Held,
+                    outcome: OutcomeKind::Held,
                     closest: vec![Margin {
                         label: "ISR size".to_owned(),
                         side: Side::Lowest,

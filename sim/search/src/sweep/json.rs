@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use account::withheld::WithheldFaults;
-use account::{InvariantKind, InvariantStatus, Verdict};
+use account::{InvariantKind, OutcomeKind, Verdict};
 use reports::ci::{self, Suite};
 use scenario::event_names;
 use serde::Serialize;
@@ -45,7 +45,7 @@ struct Invariant<'a> {
     name: &'a str,
     kind: InvariantKind,
     line: usize,
-    outcomes: &'a BTreeMap<InvariantStatus, u64>,
+    outcomes: &'a BTreeMap<OutcomeKind, u64>,
     /// True for a `sometimes` that no run of the whole sweep has reached.
     unreached: bool,
     closest: Vec<Closest<'a>>,

@@ -9,7 +9,7 @@ use std::path::Path;
 use account::coverage::Sketch;
 use account::scope::{Counts, FaultStep};
 use account::withheld::WithheldFaults;
-use account::{INVARIANT, Mismatch, ProblemKind, RunReport, Verdict};
+use account::{INVARIANT, ProblemKind, RunReport, Verdict};
 use checkers::Checker;
 use scenario::Scenario;
 use serde::Serialize;
@@ -161,7 +161,7 @@ impl RunSummary {
     /// Summarizes a run from its report.
     pub fn from_report(case: usize, report: &RunReport) -> RunSummary {
         let is_forbidden = |index| {
-            let kind = ProblemKind::Mismatch(Mismatch::Unexpected(index));
+            let kind = ProblemKind::Unexpected(index);
             report.unsettled.problems.iter().any(|problem| problem.kind == kind)
         };
         let violations = report.violations.iter().enumerate().map(|(index, v)| FindingSummary {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use account::coverage::Sketch;
 use account::scope::{Counts, FaultStep};
 use account::withheld::WithheldFaults;
-use account::{INVARIANT, InvariantCounts, InvariantKind, InvariantStatus, Verdict};
+use account::{INVARIANT, InvariantCounts, InvariantKind, OutcomeKind, Verdict};
 use checkers::Checker;
 
 use super::failures::{FailureGroup, FailureKind, Failures, SeedList};
@@ -125,7 +125,7 @@ impl SweepTotals {
             built_in: self.built_in_invariants,
             built_in_held: self.built_in_invariants.saturating_sub(fired),
             own: own.len(),
-            own_held: own.iter().filter(|tally| tally.count(InvariantStatus::Held) == tally.runs()).count(),
+            own_held: own.iter().filter(|tally| tally.count(OutcomeKind::Held) == tally.runs()).count(),
         }
     }
 

@@ -13,7 +13,8 @@ use std::sync::Arc;
 
 use checkers::program::traffic::Traffic;
 use client::ClientEvent;
-use history::outage::{Inference, Outages, RunView};
+use history::outage::{Inference, Outages};
+use history::wait::RunView;
 use scenario::{ClusterId, Scenario};
 use world::{ProcEvent, ProcId, ProcState, SimEventKind, SimTime, World};
 

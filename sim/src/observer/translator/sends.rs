@@ -10,7 +10,8 @@ use std::sync::Arc;
 use checkers::program::traffic::{RequestId, SentBatch, SentMessage, Traffic};
 use client::{ClientEvent, SubmittedMessage, TopicPartition};
 use history::messages::{batch_acked, batch_failed};
-use history::outage::{CauseTrail, Inference, MIN_OUTAGE, OutsideView, PastWait, SAMPLE_INTERVAL};
+use history::outage::{Inference, MIN_OUTAGE, PastWait, SAMPLE_INTERVAL};
+use history::wait::{OutsideView, WaitTrail};
 use wire::ErrorCode;
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState, SimTime, World};
@@ -68,7 +69,7 @@ struct Obstacle {
     to: SimTime,
     /// The first acknowledgement after it. Until then, the client may not know that the obstacle is gone.
     overcome_at: Option<SimTime>,
-    causes: CauseTrail,
+    causes: WaitTrail,
 }
 
 #[derive(Clone, Copy)]
@@ -329,7 +330,7 @@ impl Sends {
             }
 
             let obstacle = state.obstacle.as_mut().expect("a failed attempt is an obstacle too");
-            view.add_cause(&mut obstacle.causes, self.proc, &partition, obstacle.from);
+            view.add_wait(&mut obstacle.causes, self.proc, &partition, obstacle.from);
             if view.may_open && obstacle.overcome_at.is_none() {
                 self.unseen.add(&partition, obstacle.from, now);
             }
@@ -377,7 +378,7 @@ impl PartitionSends {
             Some(obstacle) => obstacle.to = now,
             None => {
                 self.obstacle =
-                    Some(Obstacle { from, to: now, overcome_at: None, causes: CauseTrail::default() })
+                    Some(Obstacle { from, to: now, overcome_at: None, causes: WaitTrail::default() })
             }
         }
     }

@@ -10,21 +10,21 @@ use std::collections::BTreeSet;
 
 use account::ledger::Account;
 use account::plain::counted;
-use account::{Declared, ViolationReport, condense};
+use account::{Declared, ProblemKind, ViolationReport, condense};
 use checkers::suite::Finding;
 use checkers::{Checker, Detail, ExemptionKind, Subject};
 use scenario::{ClusterId, DeclaredViolation};
 
 use super::report::{client_groups, describe_subject};
 use super::same_event::{is_harm_of, is_same_event};
-use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
+use crate::runner::{RunFailure, ScenarioRunner};
 
 /// A finding with its cluster.
 type Found<'a> = (ClusterId, &'a Finding);
 
 impl ScenarioRunner {
     /// Describes all in which the checkers' results differ from what `finally` declares, the most telling first.
-    pub fn mismatches(&self) -> Vec<(Mismatch, String)> {
+    pub fn mismatches(&self) -> Vec<(ProblemKind, String)> {
         let findings = self.observer.findings();
         let found = (self.forbidden_findings(&findings).into_iter())
             .chain(self.broken_guarantees(&findings))
@@ -33,7 +33,7 @@ impl ScenarioRunner {
             .chain(self.missing_findings(&findings));
 
         // Several rules can object to one finding.
-        let mut mismatches: Vec<(Mismatch, String)> = Vec::new();
+        let mut mismatches: Vec<(ProblemKind, String)> = Vec::new();
         for (mismatch, reason) in found {
             if mismatches.iter().all(|(known, _)| *known != mismatch) {
                 mismatches.push((mismatch, reason));
@@ -96,7 +96,7 @@ impl ScenarioRunner {
     }
 
     /// Describes the findings that `lacks` names, or that a plain list does not name.
-    fn forbidden_findings(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
+    fn forbidden_findings(&self, findings: &[Found<'_>]) -> Vec<(ProblemKind, String)> {
         let declared = &self.scenario.finally.violations;
         let (indices, problem) = if declared.is_exhaustive && !self.may_add_violation() {
             let is_unlisted = |found: &Found<'_>| !self.is_listed(&declared.has, found);
@@ -108,7 +108,7 @@ impl ScenarioRunner {
         indices.into_iter().map(|index| self.unexpected(findings, index, problem)).collect()
     }
 
-    fn broken_guarantees(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
+    fn broken_guarantees(&self, findings: &[Found<'_>]) -> Vec<(ProblemKind, String)> {
         let is_broken =
             |found: &Found<'_>| found.1.exemption_kind.is_none() && !self.is_expected(found, findings);
         let describe = |index: usize| {
@@ -117,13 +117,13 @@ impl ScenarioRunner {
                 Detail::Program { summary, .. } => summary.clone(),
                 _ => format!("{} {}", self.title(&findings[index]), ViolationReport::BROKEN_GUARANTEE),
             };
-            (Mismatch::Unexpected(index), self.advise_on_has(reason, violation.checker))
+            (ProblemKind::Unexpected(index), self.advise_on_has(reason, violation.checker))
         };
         self.most_direct_first(findings, is_broken).into_iter().map(describe).collect()
     }
 
     /// Describes the messages that the ledger counts as lost, if `finally.fail_on_loss` is set.
-    fn forbidden_loss(&self, findings: &[Found<'_>]) -> Option<(Mismatch, String)> {
+    fn forbidden_loss(&self, findings: &[Found<'_>]) -> Option<(ProblemKind, String)> {
         let finally = &self.scenario.finally;
         if !finally.fail_on_loss {
             return None;
@@ -145,14 +145,14 @@ impl ScenarioRunner {
         // A story opens at the finding with which the reason begins.
         Some(match findings.iter().position(|(_, finding)| finding.violation.checker == checker) {
             Some(index) => {
-                (Mismatch::Unexpected(index), format!("{}: {reason}", self.title(&findings[index])))
+                (ProblemKind::Unexpected(index), format!("{}: {reason}", self.title(&findings[index])))
             }
-            None => (Mismatch::Loss, reason),
+            None => (ProblemKind::Loss, reason),
         })
     }
 
     /// Describes harm to a message that Kafka allows, and that the scenario does not.
-    fn undeclared_harm(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
+    fn undeclared_harm(&self, findings: &[Found<'_>]) -> Vec<(ProblemKind, String)> {
         let is_undeclared = |found: &Found<'_>| {
             found.1.is_harm()
                 && !self.is_expected(found, findings)
@@ -170,7 +170,7 @@ impl ScenarioRunner {
         self.most_direct_first(findings, is_undeclared).into_iter().filter_map(describe).collect()
     }
 
-    fn missing_findings(&self, findings: &[Found<'_>]) -> Vec<(Mismatch, String)> {
+    fn missing_findings(&self, findings: &[Found<'_>]) -> Vec<(ProblemKind, String)> {
         if self.may_prevent_violation() {
             return Vec::new();
         }
@@ -179,7 +179,9 @@ impl ScenarioRunner {
         let required = self.scenario.finally.violations.has.iter();
         required
             .filter(|entry| has_run(&entry.name) && !findings.iter().any(|found| self.matches(entry, found)))
-            .map(|it| (Mismatch::Missing(it.name.clone()), format!("{} was expected and not found", it.name)))
+            .map(|it| {
+                (ProblemKind::Missing(it.name.clone()), format!("{} was expected and not found", it.name))
+            })
             .collect()
     }
 
@@ -223,8 +225,8 @@ impl ScenarioRunner {
         format!("{} on {subject}", violation.checker)
     }
 
-    fn unexpected(&self, findings: &[Found<'_>], index: usize, problem: &str) -> (Mismatch, String) {
-        (Mismatch::Unexpected(index), format!("{} {problem}", self.title(&findings[index])))
+    fn unexpected(&self, findings: &[Found<'_>], index: usize, problem: &str) -> (ProblemKind, String) {
+        (ProblemKind::Unexpected(index), format!("{} {problem}", self.title(&findings[index])))
     }
 
     /// Says what to add to the scenario, as a clause.

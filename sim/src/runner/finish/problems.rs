@@ -1,8 +1,7 @@
 //! Lists the problems of a run. The report derives its checks from this list, and its verdict from the checks.
 
 use account::{
-    InvariantKind, InvariantOutcome, InvariantReport, Mismatch, Problem, ProblemKind, RunReport, Verdict,
-    condense,
+    InvariantKind, InvariantOutcome, InvariantReport, Problem, ProblemKind, RunReport, Verdict, condense,
 };
 
 use crate::runner::environment::ClusterProbe;
@@ -21,13 +20,13 @@ impl ScenarioRunner {
 
         for (mismatch, reason) in self.mismatches() {
             let invariant = match mismatch {
-                Mismatch::Unexpected(index) => report.invariant_of(&report.violations[index]),
+                ProblemKind::Unexpected(index) => report.invariant_of(&report.violations[index]),
                 // The rest of the run might have had it.
-                Mismatch::Missing(_) if result.is_err() => continue,
-                Mismatch::Missing(_) | Mismatch::Loss => None,
+                ProblemKind::Missing(_) if result.is_err() => continue,
+                _ => None,
             };
             let reason = invariant.map_or(reason, InvariantReport::statement);
-            problems.push(Problem { kind: ProblemKind::Mismatch(mismatch), reason });
+            problems.push(Problem { kind: mismatch, reason });
         }
         problems.extend(report.invariants.iter().enumerate().filter_map(|(index, it)| unmeasured(index, it)));
 

@@ -13,7 +13,7 @@ use super::unread::{GroupAccounts, unread_by_groups};
 use crate::runner::environment::ClusterProbe;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
-use crate::runner::{Mismatch, RunFailure, ScenarioRunner};
+use crate::runner::{RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
     /// Returns the report of a run that ended with `result`. The digest, the real time and the counts of events and
@@ -85,7 +85,8 @@ impl ScenarioRunner {
             mirrors: self.mirror_reports(probe),
             scope: Default::default(),
             options: effective_options(scenario),
-            ribbon: None,
+            spans: self.observer.timeline.spans.clone(),
+            pictured: None,
             timeline: self.observer.timeline.entries.clone(),
             partitions,
             coverage: self.observer.coverage.report(&scenario.sometimes),
@@ -117,6 +118,7 @@ impl ScenarioRunner {
         }
 
         report.unsettled.problems = self.problems(probe, result, &report);
+        report.pictured = self.pictured_partition(&report);
         self.lead_with_missing_feature(&mut report);
         report.fold_checks();
 
@@ -125,7 +127,6 @@ impl ScenarioRunner {
         if report.verdict == Verdict::Pass {
             report.unsettled.declared = self.declared_failures();
         }
-        report.ribbon = self.ribbon(report.mismatch());
         report.scope = self.scope(probe, &report);
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
         scenario.secrets.hide_in_report(&mut report);
@@ -161,20 +162,12 @@ impl ScenarioRunner {
         }
     }
 
-    fn ribbon(&self, mismatch: Option<&Mismatch>) -> Option<account::Ribbon> {
-        // The history does not tell equally named partitions of several clusters apart.
-        if self.scenario.clusters().count() > 1 {
-            return None;
-        }
-        let index = match mismatch {
-            Some(Mismatch::Unexpected(index)) => *index,
-            _ => 0,
-        };
-        let partition = self.observer.findings().get(index).and_then(|(_, it)| it.violation.partition());
-        self.observer
-            .timeline
-            .isr_history
-            .ribbon(&self.scenario.cluster, partition, |at| self.observer.seconds(at))
+    fn pictured_partition(&self, report: &RunReport) -> Option<String> {
+        let index = report.mismatch().and_then(ProblemKind::violation).unwrap_or(0);
+        let of_finding = self.observer.findings().get(index).and_then(|(cluster, finding)| {
+            Some(self.scenario.cluster_by_id(*cluster).qualify(&finding.violation.partition()?.to_string()))
+        });
+        of_finding.or_else(|| report.spans.first_changed().map(str::to_owned))
     }
 
     pub(super) fn violation_reports(&self) -> Vec<ViolationReport> {

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use account::{Extreme, InvariantKind, InvariantOutcome, InvariantReport, Side, Watched};
-use history::outage::Awaited;
+use history::wait::Awaited;
 use scenario::condition::{FigureUnit, Input, Test};
 use scenario::events::EventSource;
 use scenario::{Checker, ClusterId, Condition, Invariant, Subject};

@@ -21,7 +21,7 @@ mod progress;
 pub(super) mod readers;
 
 use account::Tone;
-use history::outage::Awaited;
+use history::wait::Awaited;
 use scenario::Duration;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;

@@ -4,7 +4,7 @@
 //! but not `"isr_size": 1`. So a state is awaited only if the field would be as expected with it.
 
 use broker_core::event::PartitionState;
-use history::outage::Awaited;
+use history::wait::Awaited;
 use scenario::condition::{FieldCheck, FieldType, Figure, Named, NodeList, PartitionFigure, Test};
 use scenario::{Condition, Subject};
 use wire::TopicPartition;

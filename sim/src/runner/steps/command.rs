@@ -89,7 +89,6 @@ impl ScenarioRunner {
         let requested = command.background.clone().unwrap_or_else(|| format!("command-{number}"));
         let name = unused_name(env.probe(), &requested);
         let proc = self.launch_command(env, command, &name).await?;
-        self.observer.outages.history.add_command(proc);
         self.replay.add_command(proc);
         if command.background.is_some() {
             if name != requested {

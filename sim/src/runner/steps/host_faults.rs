@@ -108,7 +108,6 @@ impl ScenarioRunner {
                 self.affected_paths(stage.world(), &name, host, fault).map_err(RunFailure::expectation)?;
             let proc = process_named(stage.world(), &name)?;
             if let Some(size) = fault.size {
-                self.observer.outages.history.add_disk_size(proc);
                 self.resize_disk(stage.world_mut(), &name, host, under, size);
                 continue;
             }
@@ -205,7 +204,7 @@ impl ScenarioRunner {
                 world.drift_clock(host, ppm);
             }
             let skew = world.clock_skew(host);
-            self.observer.outages.history.add_clock_change(process_named(world, &name)?, clock);
+            self.observer.outages.history.add_clock_change(world.now(), process_named(world, &name)?);
             self.max_clock_skew = self.max_clock_skew.max(skew.unsigned_abs());
             self.observer.add_entry(world.now(), &name, describe_clock(clock, skew), Tone::Plain);
         }

@@ -94,9 +94,6 @@ impl ScenarioRunner {
             self.inspect_before(simulation.world(), step);
             // The step may remove the cause of a failure that has just happened.
             self.sample_outages_if_due(simulation.world());
-            if matches!(step.verb, Verb::Clock(_) | Verb::Heal(_)) {
-                self.observer.outages.history.note_wrong_clocks(simulation.world());
-            }
         } else {
             self.inspect_real_nodes_before(env, step);
         }

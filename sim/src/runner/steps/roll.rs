@@ -1,7 +1,7 @@
 //! The verb `roll`: a rolling restart, made of the steps `stop` or `kill`, and `start`.
 
 use account::StepReport;
-use history::outage::Awaited;
+use history::wait::Awaited;
 use scenario::{NodeDef, Roll, RollUntil, Step, Target, Verb};
 use wire::TopicPartition;
 use wire::sans_io::Nanos;

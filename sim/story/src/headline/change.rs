@@ -111,12 +111,15 @@ impl<'a> Changes<'a> {
         // The controller may commit several changes at once.
         let is_same = |it: &&Commit| (it.at, it.reason) == (commit.at, commit.reason);
         let before = &self.partition.commits.iter().find(is_same)?.before;
-        let Commit { at, after, reason, fact, .. } = self.partition.commits.iter().rfind(is_same)?;
+        let Commit { at, after, reason, .. } = self.partition.commits.iter().rfind(is_same)?;
 
         let names = |ids: &[i32], without: &[i32]| {
             ids.iter().filter(|id| !without.contains(id)).map(|id| self.name(*id)).collect()
         };
-        let cause = self.run.facts[*fact].cause.map(|cause| &self.run.facts[cause].kind);
+        let facts = &self.run.facts[self.run.facts.partition_point(|fact| fact.at < *at)..];
+        let has_expired = facts.iter().take_while(|fact| fact.at == *at).any(|fact| {
+            matches!(&fact.kind, Kind::Fenced { broker, reason, .. } if reason == "SessionExpired" && before.isr.contains(broker))
+        });
 
         let leader_lasts = self.partition.at(now).leader == after.leader;
         let removed: Vec<String> = names(&before.isr, &after.isr);
@@ -127,7 +130,7 @@ impl<'a> Changes<'a> {
         Some(Claim::Changed {
             at: *at,
             reason: *reason,
-            expired: matches!(cause, Some(Kind::Fenced { reason, .. }) if reason == "SessionExpired"),
+            expired: has_expired,
             removed,
             added: names(&after.isr, &before.isr),
             leader: after

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::film::format::{HostFault, Link};
+use history::film::format::{HostFault, Kind, Link};
 use wire::ErrorCode;
 
 use super::change::{Changes, Effect};
@@ -411,7 +411,12 @@ impl<'a> Replicas<'a> {
             commits.iter().rfind(|commit| commit.reason == Reason::PreferredElection).map(|commit| {
                 let before = commit.at - JUST_BEFORE;
                 let is_idle = matches!(self.preferred_leader(before), Some(Claim::LeadsNothing { .. }));
-                if is_idle && self.run.facts[commit.fact].cause.is_some() { before } else { commit.at }
+                let mut steps =
+                    self.run.facts[..commit.fact].iter().filter(|it| matches!(it.kind, Kind::Step { .. }));
+                let follows_command = steps
+                    .next_back()
+                    .is_some_and(|it| matches!(&it.kind, Kind::Step { verb } if verb == "command"));
+                if is_idle && follows_command { before } else { commit.at }
             });
         let moving = commits.iter().find(|commit| commit.after.replicas.len() > commit.before.replicas.len());
         let down = brokers

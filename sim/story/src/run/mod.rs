@@ -13,8 +13,7 @@ mod transactions;
 
 use broker_core::event::ConfigResource;
 use history::film::format::{
-    AcksChange, Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Loss, Node,
-    Outage,
+    AcksChange, Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Node, Outage,
 };
 
 use crate::curve::{Count, Curve};
@@ -44,7 +43,6 @@ pub struct Run {
     pub nodes: Vec<Node>,
     pub clients: Vec<Client>,
     pub facts: Vec<Fact>,
-    pub losses: Vec<Loss>,
     pub outages: Vec<Outage>,
     pub violations: Vec<Violation>,
     /// The gravest first. A film of an earlier build has none.
@@ -84,7 +82,6 @@ impl Run {
             violations,
             findings: results::findings(&document),
             facts: std::mem::take(&mut document.facts),
-            losses: std::mem::take(&mut document.losses),
             outages: std::mem::take(&mut document.outages),
             links: document.links.take(),
             faults: std::mem::take(&mut document.faults),
@@ -197,11 +194,6 @@ impl Run {
         let mut names: Vec<String> = hosts.iter().map(name).collect();
         names.dedup();
         names
-    }
-
-    /// Returns a setting that the scenario gives to the client with this process.
-    pub(crate) fn client_setting(&self, process: &str, setting: &str) -> Option<&str> {
-        self.results.setting(&self.client(process)?.name, setting)
     }
 }
 

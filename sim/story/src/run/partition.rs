@@ -89,6 +89,20 @@ pub struct ReplicaState {
     pub fresh: bool,
 }
 
+impl ReplicaState {
+    /// Returns the words for its place in the partition, whether or not its broker runs.
+    pub fn role(self) -> &'static str {
+        match self {
+            ReplicaState { is_replica: false, .. } => "no replica",
+            ReplicaState { leads: true, .. } => "leader",
+            ReplicaState { in_sync: true, .. } => "in sync",
+            ReplicaState { eligible: true, .. } => "out, may lead",
+            ReplicaState { fresh: true, .. } => "catching up",
+            _ => "out",
+        }
+    }
+}
+
 impl Partition {
     pub fn at(&self, at: Micros) -> &Leadership {
         &spans::at(&self.history, at).value
@@ -113,11 +127,6 @@ impl Partition {
     /// Returns a number that, added to an offset, tells it from the offsets of earlier topics of the same name.
     pub(super) fn base(&self, at: Micros) -> i64 {
         (self.deletions.partition_point(|deleted| *deleted <= at).min(1 << 20) as i64) << 40
-    }
-
-    /// Returns the change that a fact made, unless it only changed the ELR or created the partition.
-    pub(crate) fn commit_of(&self, fact: usize) -> Option<&Commit> {
-        self.commits.iter().find(|commit| commit.fact == fact)
     }
 
     /// Returns the log of a broker that had a replica.

@@ -127,17 +127,6 @@ impl Results {
     pub fn missed(&self, group: &str) -> Option<i64> {
         self.figures["groups"][group]["missed"].as_i64()
     }
-
-    /// Returns the chain of causes of a violation that is a broken invariant, as in `run --json`.
-    pub(crate) fn invariant_causes(&self, found: &Violation) -> Option<&Vec<Value>> {
-        let all = self.figures["invariants"].as_array().filter(|_| found.is_invariant())?;
-        all.iter().find(|invariant| invariant["name"] == found.subject)?["causes"].as_array()
-    }
-
-    /// Returns a setting that the scenario gives to a client.
-    pub fn setting(&self, client: &str, setting: &str) -> Option<&str> {
-        self.figures["options"][format!("{client}.{setting}")].as_str()
-    }
 }
 
 fn mirror(mirror: &Value) -> Mirror {

@@ -1,5 +1,5 @@
-//! Names the steps behind a finding, from the [`RunHistory`] of the recording. Real nodes cannot run again without a
-//! step, so each cause is only likely.
+//! Names the steps that have touched a finding's record, from the [`RunHistory`] of the recording. Real nodes cannot run
+//! again without a step, so none is blamed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use account::{KeyEventRow, condense};
 use checkers::program::Clue;
 use checkers::program::outside::display_name;
-use history::run::{BLOCKS, Fault, LinkChange, LinkFaultKind, RunHistory, Timeouts};
+use history::run::{BLOCKS, Fault, LinkChange, LinkFaultKind, RunHistory};
 use scenario::{ClusterId, Scenario};
 use server::tap;
 use wire::sans_io::Nanos;
@@ -35,14 +35,7 @@ impl Past {
     pub(super) fn new(scenario: &Scenario) -> Past {
         let mut past = Past { run: RunHistory::of_real_nodes(), ..Past::default() };
         for node in &scenario.cluster.nodes {
-            let millis = |name: &str| {
-                let value = node.config.get(name).or(scenario.cluster.config.get(name)).map(String::as_str);
-                let value = value.or_else(|| broker_core::config::node_key(name)?.default);
-                Nanos::from_millis(value.and_then(|it| it.trim().parse().ok()).unwrap_or(0))
-            };
-            let (session, lag) = (millis("broker.session.timeout.ms"), millis("replica.lag.time.max.ms"));
-            let proc = past.host(&node.name, Some(node.id));
-            past.run.set_timeouts(proc, Timeouts { session, lag });
+            past.host(&node.name, Some(node.id));
         }
         past.host(tap::ALL_CLIENTS, None);
         past
@@ -97,56 +90,65 @@ impl Past {
 }
 
 impl ClusterHistory {
-    /// Returns the faults behind a finding, in the order of their starts.
-    pub(super) fn faults_behind(&self, clue: &Clue) -> Vec<Fault> {
+    /// Returns the faults of the processes that have handled a finding's record, while they did.
+    fn faults_around(&self, clue: &Clue) -> Vec<Fault> {
         let Past { run, hosts, .. } = &self.past;
-        let faults = match clue {
-            Clue::None => None,
-            Clue::Gone(record) => self.partitions.get(&record.partition).map(|known| {
-                run.behind_loss((ClusterId::FIRST, &known.leaders), record, &[], SimTime(u64::MAX))
-            }),
-            Clue::Retried { process, broker, first, again } => {
-                let leader = run.node(ClusterId::FIRST, *broker);
-                let behind = |host: &str| run.behind_retry(*hosts.get(host)?, leader?, *first..=*again);
-                let own = self.client_ids.iter().find(|id| display_name(id) == **process);
-                let own = own.and_then(|id| behind(&tap::host_name(id)));
-                own.or_else(|| behind(tap::ALL_CLIENTS)).map(|it| vec![it])
+        let node = |id: i32| run.node(ClusterId::FIRST, id);
+        match clue {
+            Clue::None => Vec::new(),
+            Clue::Gone(record) => {
+                let next =
+                    self.partitions.get(&record.partition).and_then(|it| it.leaders.leader_without(record));
+                let procs = Vec::from_iter(
+                    node(record.broker).into_iter().chain(next.and_then(|it| node(it.broker))),
+                );
+                let gone = next.map_or(SimTime(u64::MAX), |term| term.at);
+
+                // Without another leader, the time of the loss is unknown, and only a disk can have lost the record.
+                let mut faults = run.faults_among(&procs, &(record.at.min(gone)..=record.at.max(gone)));
+                faults.retain(|fault| next.is_some() || fault.destroys_data());
+                faults
             }
-        };
-        faults.unwrap_or_default()
+            Clue::Retried { process, broker, first, again } => {
+                let own = self.client_ids.iter().find(|id| display_name(id) == **process);
+                let own = own.and_then(|id| hosts.get(&tap::host_name(id)));
+                let clients = own.into_iter().chain(hosts.get(tap::ALL_CLIENTS)).copied();
+                run.faults_among(&Vec::from_iter(clients.chain(node(*broker))), &(*first..=*again))
+            }
+        }
     }
 
-    fn steps_behind(&self, clue: &Clue) -> Vec<KeyEventRow> {
-        let steps = self.faults_behind(clue).into_iter().filter_map(|fault| self.past.run.step_of(&fault));
+    fn steps_around(&self, clue: &Clue) -> Vec<KeyEventRow> {
+        let steps = self.faults_around(clue).into_iter().filter_map(|fault| self.past.run.step_of(&fault));
         let mut rows: Vec<_> =
             steps.filter_map(|it| Some(row(it.step?.at_seconds, "step", it.text))).collect();
         rows.dedup();
         rows
     }
 
-    /// Returns the sentence on the steps behind a finding, after a space, or "".
-    fn likely_cause(&self, clue: &Clue) -> String {
-        let steps = self.steps_behind(clue);
+    /// Returns the sentence on the steps around a finding, after a space, or "".
+    fn meanwhile(&self, clue: &Clue) -> String {
+        let steps = self.steps_around(clue);
         let names = steps.iter().map(|it| format!("step \"{}\" at {:.3} s", it.event, it.at_seconds));
         if steps.is_empty() {
             String::new()
         } else {
-            format!(" The likely cause is the {}.", condense::list(names, " with the "))
+            format!(" It happened with the {}.", condense::list(names, " and the "))
         }
     }
 
     /// Returns the sentences on how a finding came about, each after a space.
     pub(super) fn cause(&self, clue: &Clue) -> String {
-        let Clue::Gone(record) = clue else { return self.likely_cause(clue) };
+        let Clue::Gone(record) = clue else { return self.meanwhile(clue) };
         let leaders = self.partitions.get(&record.partition).map(|known| &known.leaders);
         let election = leaders
             .and_then(|it| Some(format!(" {}", it.describe(it.leader_without(record)?, SimTime::ZERO))));
-        self.likely_cause(clue) + &election.unwrap_or_default()
+        self.meanwhile(clue) + &election.unwrap_or_default()
     }
 
     /// Returns the table of events for a finding.
     pub(super) fn key_events(&self, clue: &Clue) -> Vec<KeyEventRow> {
-        let mut rows = self.steps_behind(clue);
+        let mut rows = self.steps_around(clue);
         let mut add = |at, actor: &str, event, offsets| {
             rows.push(KeyEventRow { offsets, ..row(seconds(at), actor, event) })
         };

@@ -13,7 +13,6 @@ use checkers::program::ProgramFinding;
 use checkers::program::outside::display_name;
 use history::film::LiveFilm;
 use history::film::document::FilmMetadata;
-use history::run::Fault;
 use scenario::program::Program;
 use scenario::{Client, ClientKind, Scenario};
 use server::{NodeFailure, Phase};
@@ -37,9 +36,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
     let findings = take_findings(check, &mut round, causes);
     let mut timeline = Timeline::new(check);
     check.entries.iter().for_each(|entry| timeline.add(entry));
-    findings
-        .iter()
-        .for_each(|found| timeline.add_finding(now, found, causes.faults_behind(&found.clue).pop()));
+    findings.iter().for_each(|found| timeline.add_finding(now, found));
     let (verdict, reason, problems) = verdict(check, &round, &findings);
     let report = RunReport {
         clusters: Vec::new(),
@@ -78,7 +75,8 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
         warnings: round.warnings.clone(),
         reproduce: "highwater ctl check".to_owned(),
         schedule: Vec::new(),
-        ribbon: None,
+        spans: Default::default(),
+        pictured: None,
     };
     let film = timeline.film.map(|film| {
         let film = film.finish(
@@ -334,16 +332,11 @@ impl Timeline {
         }
     }
 
-    fn add_finding(
-        &mut self,
-        at: SimTime,
-        ProgramFinding { violation, exemption, .. }: &ProgramFinding,
-        fault: Option<Fault>,
-    ) {
+    fn add_finding(&mut self, at: SimTime, ProgramFinding { violation, exemption, .. }: &ProgramFinding) {
         let (index, suffix) =
             (self.entries.len(), if exemption.is_none() { ", guarantee broken" } else { "" });
         self.push(at, CHECKER, format!("{} on {}{suffix}", violation.checker, violation.subject), Tone::Bad);
-        self.film.iter_mut().for_each(|film| film.violation(at, index, fault));
+        self.film.iter_mut().for_each(|film| film.violation(at, index));
     }
 
     fn push(&mut self, at: SimTime, actor: &str, text: String, tone: Tone) {

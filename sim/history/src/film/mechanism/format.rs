@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::film::format::Micros;
-use crate::outage::{TimerKind, WaitKind};
+use crate::wait::{TimerKind, WaitKind};
 
 /// A timer that is running out from `since` to `until`.
 #[derive(Clone, Debug, Serialize)]

@@ -6,17 +6,18 @@
 mod flushed;
 pub(super) mod format;
 
-use account::{Cause, CauseKind};
+use account::Cause;
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use client::TopicPartition;
 use scenario::{Acks, ClusterId};
 use wire::sans_io::{Instant, Nanos};
-use wire::timer::{Timer, TimerSetting};
+use wire::timer::Timer;
 use world::{SimTime, World};
 
 use super::format::{Kind, Micros};
 use super::{Film, FilmBuilder};
-use crate::outage::{Countdown, Outages, PresentWait, RunView, ShownParts};
+use crate::outage::{Outages, ShownParts};
+use crate::wait::{Countdown, PresentWait, RunView};
 use format::{AcksChange, FilmCause, FilmHold, FilmTimer, FilmWait, OffsetsPartition};
 
 const SAMPLE_INTERVAL: Nanos = Nanos::from_millis(250);
@@ -223,7 +224,7 @@ impl FilmBuilder {
 
     fn wait(&self, world: &World, cluster: ClusterId, wait: PresentWait) -> FilmWait {
         let partition = self.index_in(cluster, wait.partition);
-        let timers: Vec<Timer> = wait.chain.timers().collect();
+        let timers = wait.chain.timers().to_vec();
         let link = |cause: Cause| FilmCause {
             kind: cause.kind.name(),
             deadline: self.deadline_of(&cause, partition, &timers),
@@ -246,12 +247,7 @@ impl FilmBuilder {
 
     /// Prefers the timer that is drawn to those of the chain, so that the words agree with the picture.
     fn deadline_of(&self, cause: &Cause, partition: Option<u32>, of_chain: &[Timer]) -> Option<Micros> {
-        let setting = match cause.kind {
-            // At the minimum ISR these links name no setting, because the removal of the follower does not end the wait.
-            CauseKind::FollowerSession => TimerSetting::BrokerSession.name(),
-            CauseKind::FollowerLag => TimerSetting::ReplicaLag.name(),
-            _ => cause.setting.as_ref()?.name.as_str(),
-        };
+        let setting = cause.setting.as_ref()?.name.as_str();
         let drawn = self.film.mechanism.running_timers.iter().find(|timer| {
             timer.setting == setting
                 && Some(&timer.process) == cause.actor.as_ref()

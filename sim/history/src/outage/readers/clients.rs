@@ -14,8 +14,7 @@ use super::cursor::{Delivery, ReadCursor, overlap};
 use super::reader::{Member, Reader};
 use super::{MemberId, Readers};
 use crate::outage::Subscription;
-use crate::outage::cause::{Diagnosis, LostPosition};
-use crate::outage::view::Sources;
+use crate::wait::{Inspector, LostPosition, Sources};
 
 impl Readers {
     /// Returns the member that a process with exactly one consumer is.
@@ -29,8 +28,8 @@ impl Readers {
     }
 
     /// Adds a process that has just started, if the scenario declares it as a consumer.
-    pub(super) fn add_client(&mut self, diagnosis: &Diagnosis<'_>, proc: ProcId, at: SimTime) {
-        let kind = diagnosis.client_of(proc).map(|client| client.kind.declared());
+    pub(super) fn add_client(&mut self, inspector: &Inspector<'_>, proc: ProcId, at: SimTime) {
+        let kind = inspector.client_of(proc).map(|client| client.kind.declared());
         let (topics, group, partitions) = match kind {
             Some(ClientKind::Consumer { topics, group, partitions, .. }) => {
                 (&topics[..], group.as_deref(), &partitions[..])
@@ -47,9 +46,9 @@ impl Readers {
                 .iter()
                 .map(|(topic, number)| TopicPartition::new(topic.as_str(), *number))
                 .collect(),
-            ..Subscription::new(diagnosis.scenario.cluster.id, diagnosis.qualify(""))
+            ..Subscription::new(inspector.scenario.cluster.id, inspector.qualify(""))
         };
-        let member = self.add_consumer(at, proc, diagnosis.name(proc), &subscription);
+        let member = self.add_consumer(at, proc, inspector.name(proc), &subscription);
         // A transactional client reports a poll only when it has processed the records.
         member.awaits_polled = matches!(kind, Some(ClientKind::Consumer { .. }));
     }
@@ -79,12 +78,12 @@ impl Readers {
             return None;
         }
         let (started, _) = sources.history.process(proc).start?;
-        let diagnosis = Diagnosis::new(sources, sources.run.cluster_of(proc));
+        let inspector = Inspector::new(sources, sources.run.cluster_of(proc));
         let group = consumer.config().group.clone().filter(|_| consumer.is_subscribed());
         let subscription =
-            Subscription { group, ..Subscription::new(diagnosis.scenario.cluster.id, diagnosis.qualify("")) };
+            Subscription { group, ..Subscription::new(inspector.scenario.cluster.id, inspector.qualify("")) };
 
-        let member = self.add_consumer(started, proc, diagnosis.name(proc), &subscription);
+        let member = self.add_consumer(started, proc, inspector.name(proc), &subscription);
         member.is_command = true;
         member.awaits_polled = true;
         self.member_of(proc)

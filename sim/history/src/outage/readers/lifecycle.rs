@@ -40,9 +40,6 @@ impl Readers {
         }
 
         let reader = &mut self.readers[member.reader];
-        if reader.until != SimTime::END {
-            self.returned.push(member);
-        }
         reader.until = SimTime::END;
         reader.members[member.index].presence = Presence::Running;
         if !reader.members[member.index].topics.is_empty() || reader.group.is_none() {

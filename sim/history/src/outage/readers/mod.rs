@@ -42,8 +42,6 @@ pub(super) struct Readers {
     clients: Vec<Option<MemberId>>,
     /// The processes that have started since the last sample, and still run.
     started: Vec<(ProcId, SimTime)>,
-    /// The members whose start has begun a reader, or ended its absence, since the last sample.
-    returned: Vec<MemberId>,
     /// No wait that is going on began before this time.
     oldest_wait: SimTime,
     /// The time after which no outage begins, once the steps have ended.

@@ -9,10 +9,10 @@ use wire::sans_io::Nanos;
 use world::{ProcId, SimTime};
 
 use super::resets::Resets;
-use crate::outage::cause::{Backlog, Chain};
 use crate::outage::interval::{Interval, Log, Subject};
 use crate::outage::waits::MergedWaits;
 use crate::outage::{MIN_OUTAGE, Subscription};
+use crate::wait::Chain;
 
 /// The time that a new group may take for its first rebalances. With KIP-848, a partition can need two heartbeats of five
 /// seconds to reach its member.
@@ -44,8 +44,6 @@ pub(super) struct Reader {
     pub interrupted: Log,
     /// The cause of a wait that was about to be late, for an outage that is over before the next sample.
     pub early_cause: Option<(SimTime, Chain)>,
-    /// The last time in which records piled up for a known reason.
-    pub backlog: Option<Backlog>,
     pub resets: Resets,
 }
 
@@ -136,7 +134,6 @@ impl Reader {
             interrupted_at: None,
             interrupted: Log::default(),
             early_cause: None,
-            backlog: None,
             resets: Resets::default(),
         }
     }
@@ -197,9 +194,6 @@ impl Reader {
         if !outage.has_cause() {
             let early = self.early_cause.take_if(|(at, _)| (outage.from..=outage.to).contains(at));
             outage.add_cause(outage.to, early.map_or_else(Chain::unknown, |(_, chain)| chain));
-        }
-        if let Some(chain) = outage.main_cause().filter(|chain| !chain.is_progress()) {
-            self.backlog = Some(Backlog { from: outage.from, until: outage.to, chain: chain.clone() });
         }
 
         assert!(outage.behind <= outage.messages, "each late message is stalled or behind");

@@ -6,8 +6,8 @@ use wire::ErrorCode;
 
 use super::reader::{Reader, STARTUP};
 use super::{MemberId, Readers};
-use crate::outage::cause::{Chain, Diagnosis, LostPosition};
 use crate::outage::interval::{Interval, Log, Subject};
+use crate::wait::{Inspector, LostPosition};
 
 /// The resets of a reader since the last sample.
 #[derive(Clone, Default)]
@@ -64,18 +64,18 @@ impl Readers {
 }
 
 impl Reader {
-    pub fn report_resets(&mut self, diagnosis: &Diagnosis<'_>, log: &mut Log) {
+    pub fn report_resets(&mut self, inspector: &Inspector<'_>, log: &mut Log) {
         let Resets { lost, first } = std::mem::take(&mut self.resets);
-        if !diagnosis.history.is_finishing() {
-            log.add(self.lost_positions(diagnosis, &lost));
-            log.add(self.first_positions(diagnosis, first));
+        if !inspector.history.is_finishing() {
+            log.add(self.lost_positions(inspector, &lost));
+            log.add(self.first_positions(inspector, first));
         }
     }
 
     /// Reports the positions that were lost together as one outage.
     fn lost_positions(
         &self,
-        diagnosis: &Diagnosis<'_>,
+        inspector: &Inspector<'_>,
         lost: &[(LostPosition, u64)],
     ) -> Option<OutageReport> {
         let (first, _) = lost.first()?;
@@ -89,41 +89,36 @@ impl Reader {
             outage.failed += skipped;
         }
 
-        outage.add_cause(first.at, diagnosis.lost_position(first, self.group.as_deref(), self.why_late()));
-        self.finish_reset(outage, diagnosis.name(first.proc))
+        outage.add_cause(first.at, inspector.lost_position(first, self.group.as_deref()));
+        self.finish_reset(outage, inspector.name(first.proc))
     }
 
     /// Reports the records before a group's first positions as one outage.
     fn first_positions(
         &self,
-        diagnosis: &Diagnosis<'_>,
+        inspector: &Inspector<'_>,
         mut positions: Vec<LostPosition>,
     ) -> Option<OutageReport> {
         // A console consumer is meant to start at the end, and one that starts with the producers cannot help it.
         positions.retain(|first| {
-            diagnosis.client_of(first.proc).is_some()
-                && (diagnosis.is_started_by_step(first.proc) || first.at.since(self.first_start) >= STARTUP)
-                && diagnosis.records_before(first) > 0
+            inspector.client_of(first.proc).is_some()
+                && (inspector.is_started_by_step(first.proc) || first.at.since(self.first_start) >= STARTUP)
+                && inspector.records_before(first) > 0
         });
         let first = positions.first()?;
         let mut outage = Interval::new(OutageKind::Reset, first.at);
         for position in &positions {
             outage.add_partition(&position.partition);
-            outage.failed += diagnosis.records_before(position);
+            outage.failed += inspector.records_before(position);
         }
         outage.messages = outage.failed;
 
-        outage.add_cause(first.at, diagnosis.first_position(first, self.group.as_deref()?, self.why_late()));
-        self.finish_reset(outage, diagnosis.name(first.proc))
+        outage.add_cause(first.at, inspector.first_position(first, self.group.as_deref()?));
+        self.finish_reset(outage, inspector.name(first.proc))
     }
 
     fn finish_reset(&self, mut outage: Interval, client: &str) -> Option<OutageReport> {
         outage.cluster_prefix.clone_from(&self.cluster_prefix);
         outage.finish(&Subject { client: client.to_owned(), group: self.group_name() }, true)
-    }
-
-    fn why_late(&self) -> Option<&Chain> {
-        let open = self.waits.outages().last().and_then(Interval::main_cause);
-        open.or(self.backlog.as_ref().map(|backlog| &backlog.chain))
     }
 }

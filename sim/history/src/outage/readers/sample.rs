@@ -1,4 +1,4 @@
-//! Looks up the causes of the waits that are going on, and closes the outages that no wait can prolong.
+//! Looks up what unread messages wait for, and closes the outages that no wait can prolong.
 
 use std::cmp::Reverse;
 
@@ -10,9 +10,8 @@ use super::clients::follow_owner;
 use super::cursor::ReadCursor;
 use super::reader::Reader;
 use crate::outage::MIN_OUTAGE;
-use crate::outage::cause::{Backlog, Chain, Diagnosis, PresentWait, Unread, WaitKind};
 use crate::outage::interval::{Log, Pace};
-use crate::outage::view::Sources;
+use crate::wait::{Chain, Inspector, PresentWait, Sources, Unread, WaitKind};
 
 /// How long before a message is late its cause is first looked up. This covers the time until the next sample.
 const LOOKAHEAD: Nanos = Nanos::from_millis(400);
@@ -39,7 +38,7 @@ impl Readers {
     /// Adds the consumers among the processes that have started since the last sample.
     pub fn add_started(&mut self, sources: Sources<'_>) {
         for (proc, at) in std::mem::take(&mut self.started) {
-            self.add_client(&Diagnosis::new(sources, sources.run.cluster_of(proc)), proc, at);
+            self.add_client(&Inspector::new(sources, sources.run.cluster_of(proc)), proc, at);
         }
     }
 
@@ -50,16 +49,11 @@ impl Readers {
             self.watched_until = Some(now);
         }
 
-        for member in std::mem::take(&mut self.returned) {
-            let reader = &mut self.readers[member.reader];
-            let absence = Diagnosis::new(sources, reader.cluster).absence(reader.members[member.index].proc);
-            reader.backlog = absence.map(|chain| Backlog { from: SimTime::ZERO, until: now, chain });
-        }
         for index in 0..self.readers.len() {
             self.update_presence(index, now, |name| sources.run.restart_is_pending(name));
             let reader = &mut self.readers[index];
             if !reader.resets.is_empty() {
-                reader.report_resets(&Diagnosis::new(sources, reader.cluster), log);
+                reader.report_resets(&Inspector::new(sources, reader.cluster), log);
             }
         }
 
@@ -69,13 +63,13 @@ impl Readers {
     }
 
     /// Returns a wait for each reader and partition with an unread message, if something holds that message up.
-    pub fn present_waits(&self, diagnosis: &Diagnosis<'_>) -> Vec<PresentWait> {
+    pub fn present_waits(&self, inspector: &Inspector<'_>) -> Vec<PresentWait> {
         let waits =
             self.logs.cursors().filter(|cursor| cursor.waiting_since().is_some()).filter_map(|cursor| {
                 let reader = &self.readers[cursor.reader];
                 let is_present =
-                    reader.cluster == diagnosis.scenario.cluster.id && diagnosis.now < reader.until;
-                let chain = is_present.then(|| reader.cause_of_wait(diagnosis, cursor, None))?;
+                    reader.cluster == inspector.scenario.cluster.id && inspector.now < reader.until;
+                let chain = is_present.then(|| reader.cause_of_wait(inspector, cursor))?;
                 let member = &reader.members[cursor.owner.or(cursor.last_owner).unwrap_or(0)];
                 Some(PresentWait::new(WaitKind::Consumer, Some(member.proc), Some(&cursor.partition), chain))
             });
@@ -100,12 +94,12 @@ impl Readers {
         for (reader, open) in self.readers.iter_mut().zip(all) {
             reader.close_outages(open.since, self.watched_until.unwrap_or(SimTime::END), log);
             let Some((severity, cursor)) = open.worst.filter(|_| now < reader.until) else { continue };
-            let diagnosis = Diagnosis::new(sources, reader.cluster);
+            let inspector = Inspector::new(sources, reader.cluster);
             if severity > Severity::SoonLate {
-                reader.explain_outage(&diagnosis, cursor, pace);
+                reader.explain_outage(&inspector, cursor, pace);
             } else if pace.may_open {
                 reader.affected = cursor.last_owner.unwrap_or(0);
-                reader.early_cause = Some((now, reader.cause_of_wait(&diagnosis, cursor, None)));
+                reader.early_cause = Some((now, reader.cause_of_wait(&inspector, cursor)));
             }
         }
     }
@@ -132,8 +126,8 @@ impl<'a> OpenWaits<'a> {
 }
 
 impl Reader {
-    fn explain_outage(&mut self, diagnosis: &Diagnosis<'_>, cursor: &ReadCursor, pace: Pace) {
-        let now = diagnosis.now;
+    fn explain_outage(&mut self, inspector: &Inspector<'_>, cursor: &ReadCursor, pace: Pace) {
+        let now = inspector.now;
         let since = cursor.waiting_since().expect("a late message waits");
         let outage = self.waits.cover(since, now);
         outage.add_partition(&cursor.partition);
@@ -145,48 +139,39 @@ impl Reader {
             self.affected = cursor.last_owner.unwrap_or(0);
         }
 
-        let earlier_phase = outage.backlog(since, now);
-        let chain = self.cause_of_wait(diagnosis, cursor, earlier_phase.as_ref());
+        let chain = self.cause_of_wait(inspector, cursor);
         let waiting = cursor.owner.map_or(&self.members[..], |owner| &self.members[owner..=owner]);
         let outage = self.waits.cover(since, now);
         outage.add_error(now, |period| {
             waiting
                 .iter()
-                .find_map(|member| diagnosis.history.process(member.proc).error_behind(None, period))
+                .find_map(|member| inspector.history.process(member.proc).error_behind(None, period))
         });
         outage.add_cause(now, chain);
     }
 
-    fn cause_of_wait(
-        &self,
-        diagnosis: &Diagnosis<'_>,
-        cursor: &ReadCursor,
-        earlier_phase: Option<&Backlog>,
-    ) -> Chain {
-        let now = diagnosis.now;
+    fn cause_of_wait(&self, inspector: &Inspector<'_>, cursor: &ReadCursor) -> Chain {
+        let now = inspector.now;
         let since = cursor.waiting_since().expect("only a wait has a cause");
         let members: Vec<ProcId> = self.members.iter().map(|member| member.proc).collect();
         let owner = cursor.owner.map(|index| members[index]);
         let is_program = |proc: &ProcId| {
-            diagnosis
+            inspector
                 .client_of(*proc)
                 .is_some_and(|client| matches!(client.kind, scenario::ClientKind::Program(_)))
         };
         if let Some(program) = owner.filter(is_program) {
-            return diagnosis.opaque_wait(program, &cursor.partition, since);
+            return inspector.opaque_wait(program, &cursor.partition, since);
         }
 
         let unread = Unread {
             partition: cursor.partition.clone(),
             since,
-            owner: owner.filter(|proc| diagnosis.world.client(*proc).is_some()),
+            owner: owner.filter(|proc| inspector.world.client(*proc).is_some()),
             group: self.group.as_deref(),
             members: &members,
-            backlog: earlier_phase
-                .or(self.backlog.as_ref().filter(|backlog| backlog.accounts_for(since, now))),
-            earlier_phase,
             is_advancing: cursor.received_at.is_some_and(|at| now.since(at) <= MIN_OUTAGE),
         };
-        diagnosis.with_last_requests(owner.unwrap_or(members[0]), diagnosis.consumer_wait(&unread))
+        inspector.consumer_wait(&unread)
     }
 }

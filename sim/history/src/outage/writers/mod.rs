@@ -7,8 +7,8 @@
 //! If a step kills a producer, its outage ends there. Its waiting messages are late only if they had already waited
 //! [`MIN_OUTAGE`]. After the last step, an outage can go on, but a new one begins only if the cluster is slow to recover.
 
-mod causes;
 mod events;
+mod sample;
 #[cfg(test)]
 mod tests;
 
@@ -25,7 +25,7 @@ use super::waits::{LateWait, MergedWaits};
 use super::{MIN_OUTAGE, PastWait};
 use crate::messages::{MessageHistory, WaitingMessage, numbers_of};
 use crate::run::{FailedBatch, ProcessHistory, is_vague};
-use causes::CauseSearch;
+use sample::CauseSearch;
 
 /// A process keeps this many outages, which a later wait can still join. Older ones go to the run's log.
 const MAX_KEPT_OUTAGES: usize = 64;

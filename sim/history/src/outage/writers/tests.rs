@@ -3,7 +3,8 @@ use wire::ErrorCode;
 
 use super::*;
 use crate::messages::{batch_acked, batch_failed};
-use crate::outage::{CauseTrail, Inference, Outages};
+use crate::outage::{Inference, Outages};
+use crate::wait::WaitTrail;
 
 const SHOP: ProcId = ProcId(0);
 
@@ -82,7 +83,7 @@ fn a_withdrawn_message_waits_no_further_and_counts_once_if_it_returns() {
             partition,
             period: ms(1_000)..ms(until),
             messages,
-            causes: CauseTrail::default(),
+            causes: WaitTrail::default(),
         })
     };
     let mut shop = Shop::new();
