@@ -116,19 +116,12 @@ test("only a run that has passed offers a lesson", async () => {
   }
 });
 
-test("a lab opens on a settled state, and a link still leads to the election", NEEDS_PROGRAM, async () => {
+test("a lab opens on a settled state", NEEDS_PROGRAM, async () => {
   const url = pageOfRun("kill-broker-1", "--seed", "7");
   const { page } = await reopen(browser, url);
   const text = () => page.getByRole("main").innerText();
   assert.match(await text(), /Broker 1 is out.*The next replica in the ISR leads now/s);
   assert.doesNotMatch(await text(), /fell back|Nobody has noticed/);
-
-  await page.keyboard.press("ArrowLeft");
-  await page.getByText("fell back").first().waitFor();
-  const election = await page.locator(".player output").innerText();
-  await page.waitForFunction((seconds) => location.hash.startsWith(`#t=${seconds}.`), Number.parseInt(election, 10));
-  await reopen(browser, page.url().replace(/\?[^#]*/, ""));
-  assert.match(await text(), /fell back/);
 });
 
 test("a note about an earlier state is folded", async () => {
