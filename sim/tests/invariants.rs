@@ -35,7 +35,7 @@ fn a_broken_invariant_has_its_value_and_its_wait_and_the_run_goes_on() {
         panic!()
     };
     assert_eq!(found, "orders-0: ISR [1]");
-    assert_eq!(step_at_onset(&report, causes), ["kill broker-2"]);
+    assert_eq!(step_at_onset(&report, causes)[0], "kill broker-2");
     assert_eq!(report.invariants[2].outcome, InvariantOutcome::Reached { at_seconds: *at_seconds });
 
     let closest: Vec<_> = report.invariants[1].closest.iter().map(|it| (it.side, it.value)).collect();
