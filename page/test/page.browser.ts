@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
+import type { Film } from "../src/film/format.ts";
 import { formatClock } from "../src/run/format.ts";
 import {
   assertFits,
@@ -12,6 +14,7 @@ import {
   pageWith,
   pageWithAll,
   reopen,
+  scratchFile,
   showTab,
   skipWithout,
 } from "./browser.ts";
@@ -116,12 +119,20 @@ test("only a run that has passed offers a lesson", async () => {
   }
 });
 
-test("a lab opens on a settled state", NEEDS_PROGRAM, async () => {
-  const url = pageOfRun("kill-broker-1", "--seed", "7");
+test("a lab opens on a settled state, and a link still leads to the election", NEEDS_PROGRAM, async () => {
+  const path = scratchFile("failover.film.json");
+  execFileSync(PROGRAM, ["run", "kill-broker-1", "--seed", "7", "--film", path]);
+  const film: Film = JSON.parse(readFileSync(path, "utf8"));
+  const url = pageWith(film);
   const { page } = await reopen(browser, url);
   const text = () => page.getByRole("main").innerText();
   assert.match(await text(), /Broker 1 is out.*The next replica in the ISR leads now/s);
   assert.doesNotMatch(await text(), /fell back|Nobody has noticed/);
+
+  const election = film.facts.find(({ kind }) => kind === "fenced");
+  assert.ok(election);
+  await reopen(browser, `${url}#t=${election.at / 1e6}`);
+  assert.match(await text(), /fell back/);
 });
 
 test("a note about an earlier state is folded", async () => {

@@ -79,6 +79,21 @@ fn duplicates_that_either_of_two_faults_causes_name_both() {
 }
 
 #[test]
+fn the_explanation_of_a_loss_omits_a_cut_to_an_unrelated_broker() {
+    let steps = json!([{ "cut": { "between": ["broker-1", "broker-4"] } }, { "wait": "1s" },
+        { "cut": { "between": ["broker-1", "broker-2"] } }, { "wait": "300ms" }, { "kill": "broker-1" }, { "wait": "12s" }]);
+    let document = shop(json!({ "name": "t", "assignment": [[1, 2]] }), json!({ "acks": 1 }), steps);
+    let (report, _) = run(&document, 1).unwrap();
+
+    let text = &report.violations.iter().find(|it| it.name == "lost-write").unwrap().explanation;
+    assert!(
+        text.contains("between broker-1 and broker-2 was cut") && text.contains("broker-1 was killed"),
+        "{text}"
+    );
+    assert!(!text.contains("broker-4"), "{text}");
+}
+
+#[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_silence_lasts_at_least_a_session() {
     let (_, story) = run(&lab("zombie-leader"), 16).unwrap();

@@ -120,7 +120,7 @@ pub struct RunReport {
     pub options: BTreeMap<String, String>,
     /// The events of the run in human-readable form.
     pub timeline: Vec<TimelineEntry>,
-    /// It is in no JSON.
+    /// The leaders and ISRs over time, for the terminal's ribbons. JSON output omits them.
     pub spans: Spans,
     /// The partition that shows the run best: that of its first finding, or else the first that has changed.
     pub pictured: Option<String>,

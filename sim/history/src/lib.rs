@@ -2,7 +2,7 @@
 //!
 //! The runner's observer passes events to all three. They only read the world, so a run has the same digest with and
 //! without them. Start reading at [`run`] for faults and leaders, at [`film`] for the recording,
-//! at [`outage`] for who waited, and at [`wait`] for what they waited for.
+//! at [`outage`] for the delayed clients, and at [`wait`] for the conditions behind a delay.
 
 mod cluster;
 pub mod film;

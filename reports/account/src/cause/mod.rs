@@ -1,4 +1,4 @@
-//! What something has waited for, and the steps that reruns have shown to cause that.
+//! The conditions behind a wait, and the steps that reruns have shown to cause it.
 
 mod kind;
 
@@ -19,8 +19,8 @@ pub struct Cause {
     pub nodes: Vec<String>,
     /// How many replicas or voters there are, and how many are needed.
     pub shortfall: Option<(usize, usize)>,
-    /// The seconds at which the condition began: one for each process that `text` lists, if they are known. It is in no
-    /// output, and tells reruns which steps to try first.
+    /// The seconds at which the condition began: one for each process that `text` lists, if they are known. They are in
+    /// no output. Reruns try the steps at these times first.
     pub onsets: Vec<f64>,
     /// The step that it is.
     pub step: Option<CausingStep>,

@@ -35,7 +35,7 @@ fn has_same_cause(one: &OutageReport, other: &OutageReport) -> bool {
             && one.from_seconds < other.to_seconds
             && other.from_seconds < one.to_seconds;
     }
-    // What a crash or a reset did is not implied by the wait that has the same cause.
+    // A crash or a reset is a finding of its own, even beside a wait with the same cause.
     let is_event = |outage: &OutageReport| matches!(outage.kind, OutageKind::Crashed | OutageKind::Reset);
     if (is_event(one) || is_event(other)) && one.kind != other.kind {
         return false;

@@ -179,12 +179,9 @@ impl RunHistory {
         self.process(proc).faults.iter().copied()
     }
 
-    /// Returns the faults that were in effect in a period, on some processes or on their links to nodes, in the order of
-    /// their starts.
+    /// Returns the faults that were in effect in a period, on some processes or between them, in the order of their starts.
     pub fn faults_among(&self, procs: &[ProcId], period: &Period) -> Vec<Fault> {
-        let nodes = || self.processes().filter(|(_, it)| it.node.is_some());
-        let of_links =
-            procs.iter().flat_map(|own| nodes().flat_map(|(node, _)| self.faults_between(*own, node)));
+        let of_links = procs.iter().flat_map(|from| procs.iter().flat_map(|to| self.link_faults(*from, *to)));
         let all = procs.iter().flat_map(|proc| self.faults_of(*proc)).chain(of_links);
 
         let counts = |it: &Fault| it.overlaps(period) && (it.is_harmful() || it.destroys_data());

@@ -1,4 +1,6 @@
-//! Who has led each partition.
+//! The leaders and elections of each partition.
+
+use std::collections::BTreeMap;
 
 use broker_core::event::Event;
 use checkers::evidence::terms::{Acknowledgement, Term};
@@ -9,8 +11,15 @@ use world::SimTime;
 pub struct Leaders {
     /// In the order of their epochs.
     pub terms: Vec<Term>,
-    /// The epochs whose leader was neither in the ISR nor an eligible leader replica.
-    unclean_epochs: Vec<i32>,
+    /// By the leader epoch that each has started.
+    elections: BTreeMap<i32, Election>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Election {
+    controller: i32,
+    /// The winner was neither in the ISR nor an eligible leader replica.
+    is_unclean: bool,
 }
 
 impl Leaders {
@@ -25,8 +34,8 @@ impl Leaders {
                 if before.leader != after.leader =>
             {
                 let was_eligible = before.isr.contains(&after.leader) || before.elr.contains(&after.leader);
-                self.unclean_epochs
-                    .extend((after.leader >= 0 && !was_eligible).then_some(after.leader_epoch));
+                let is_unclean = after.leader >= 0 && !was_eligible;
+                self.elections.insert(after.leader_epoch, Election { controller: node, is_unclean });
             }
             _ => {}
         }
@@ -38,7 +47,13 @@ impl Leaders {
     }
 
     pub fn is_unclean(&self, term: &Term) -> bool {
-        self.unclean_epochs.contains(&term.epoch)
+        self.elections.get(&term.epoch).is_some_and(|election| election.is_unclean)
+    }
+
+    /// Returns the ids of a term's leader and of the controller that has elected it.
+    pub fn nodes_of(&self, term: &Term) -> impl Iterator<Item = i32> {
+        let controller = self.elections.get(&term.epoch).map(|election| election.controller);
+        [term.broker].into_iter().chain(controller)
     }
 
     /// Returns the sentence on the election of a leader that lacked a record. `origin` is 0 s.

@@ -1,4 +1,4 @@
-//! What keeps the cluster from a state that a step, or the end of a run, waits for. No client need be waiting.
+//! Describes why the cluster has not reached a state that a step or the final recovery expects.
 
 use account::CauseKind;
 use broker_core::replica::isr::Follower;

@@ -1,4 +1,4 @@
-//! What an unread record waits for, and what a consumer's application does meanwhile.
+//! Describes why a consumer has not read a record, and the state of its application.
 
 use account::plain::{counted, decimal};
 use account::{CauseKind, Setting};
@@ -51,7 +51,7 @@ impl Inspector<'_> {
         let Unread { partition: at, since, group, .. } = unread;
         let client = Connections::of_consumer(proc, consumer);
         if self.is_working(proc) {
-            // It may be working on other partitions, while it gets nothing from this one.
+            // The consumer may be processing other partitions, while this one returns no records.
             let is_starved = !unread.is_advancing && !consumer.awaits_poll(at) && !self.has_long_work(proc);
             let starved = is_starved.then(|| self.not_delivered(unread, &client, consumer)).flatten();
             return starved.or_else(|| self.too_slow(unread, proc));
@@ -201,7 +201,7 @@ impl Inspector<'_> {
     /// Returns the number of records in the transaction that a client is processing.
     pub(super) fn transaction_in_work(&self, proc: ProcId) -> Option<usize> {
         let Process::Transactional(process) = self.world.client(proc)? else { return None };
-        // It stays in its loop over the records while `send` blocks.
+        // The application stays in its loop over the records while `send` blocks.
         let is_processing =
             !process.producer().is_blocked() && self.processing_time(proc) > Some(Nanos::ZERO);
         process.records_in_work().filter(|_| is_processing)

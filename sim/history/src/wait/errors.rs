@@ -207,7 +207,7 @@ impl Inspector<'_> {
         (failed.partition.is_none() || is_exceeded).then_some(smallest)
     }
 
-    /// Describes an error that depends on who the client is or how it is configured.
+    /// Describes an error that depends on the client's principal or configuration.
     pub(super) fn rejection(&self, proc: ProcId, error: ErrorCode) -> Option<Chain> {
         use CauseKind::*;
         let own = |name| self.client_setting(proc, name);

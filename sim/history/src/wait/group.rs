@@ -4,7 +4,7 @@ use account::CauseKind;
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::coordinator::group::{AwaitedMember, RebalanceWait};
 use broker_core::node::Node;
-use client::Process;
+use client::{Process, TopicPartition};
 use wire::{ApiKey, ErrorCode};
 use world::{ProcId, ProcState, SimTime};
 
@@ -25,12 +25,16 @@ impl<'a> Inspector<'a> {
         Some((proc, self.world.node(proc)?))
     }
 
+    /// Describes a coordinator's partition that commits nothing. The first client of an internal topic waits for a moment
+    /// until that topic is created, which does not count.
+    pub(super) fn coordinator_not_committing(&self, at: &TopicPartition) -> Option<Chain> {
+        self.not_committing(at).filter(|it| it.has_reason() || self.partition_state(at).is_some())
+    }
+
     /// Describes a group whose coordinator is missing, or cannot write.
     pub(super) fn no_group_coordinator(&self, group: &str) -> Option<Chain> {
         let at = self.coordinator_partition(GROUP_TOPIC, group);
-        // Every first group waits for a moment until the topic is created.
-        let reason =
-            self.not_committing(&at).filter(|it| it.has_reason() || self.partition_state(&at).is_some())?;
+        let reason = self.coordinator_not_committing(&at)?;
 
         let name = self.qualify(group);
         let text = match self.unavailable(&at) {

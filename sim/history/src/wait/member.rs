@@ -94,8 +94,8 @@ impl Inspector<'_> {
 
         let polls = [past.work, past.longest_work].into_iter().flatten();
         let transaction = self.transaction_in_work(proc).zip(past.transaction.as_ref());
-        let transaction =
-            transaction.map(|(records, (_, from))| (*from, Nanos(each.0 * records as u64), records));
+        let transaction = transaction
+            .map(|(records, (_, from))| (*from, Nanos(each.0.saturating_mul(records as u64)), records));
         let mut all = polls.map(|work| (work.from, work.duration(), work.records)).chain(transaction);
         let (_, took, records) =
             all.find(|(from, took, _)| *took > limit && self.now <= *from + *took + REJOIN_TIME)?;

@@ -146,11 +146,12 @@ impl Inspector<'_> {
     fn saturated_host(&self, proc: ProcId) -> Option<Chain> {
         let name = self.name(proc);
         let wait = self.world.bandwidth_wait(self.world.host_of(proc))?;
-        let (queue, verb) = (wait.sending, "send").max((wait.receiving, "receive"));
+        let queue = wait.sending.max(wait.receiving);
         if queue < LONG_QUEUE {
             return None;
         }
 
+        let verb = if wait.sending >= wait.receiving { "send" } else { "receive" };
         let queue = span(queue);
         let text = format!(
             "{name} has more to {verb} than its bandwidth allows, and its traffic queues for {queue}"

@@ -1,4 +1,4 @@
-//! What holds up a client whose state cannot be inspected, as far as the cluster and the network show it.
+//! Describes the wait of a client that cannot be inspected, from the state of the cluster and the network.
 
 use std::sync::Arc;
 

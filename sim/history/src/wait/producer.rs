@@ -1,4 +1,4 @@
-//! What a producer's messages wait for.
+//! Describes why a producer's messages are not acknowledged.
 
 use account::{CauseKind, Setting};
 use client::TopicPartition;

@@ -35,10 +35,7 @@ impl Inspector<'_> {
     /// Describes a transactional id whose coordinator is missing, cannot write, or waits for its markers.
     fn stuck_coordinator(&self, id: &str) -> Option<Chain> {
         let at = self.coordinator_partition(TRANSACTION_TOPIC, id);
-        // The first producer waits for a moment until the topic is created.
-        if let Some(reason) =
-            self.not_committing(&at).filter(|it| it.has_reason() || self.partition_state(&at).is_some())
-        {
+        if let Some(reason) = self.coordinator_not_committing(&at) {
             let text = format!("the transactional id {id} has no coordinator that can store its state");
             return Some(Chain::new(CauseKind::NoTransactionCoordinator, text).because(reason));
         }

@@ -1,4 +1,4 @@
-//! What an inspection reads from a run, besides the world.
+//! The parts of a run that an inspection reads, besides the world.
 
 use checkers::suite::Checkers;
 use scenario::{ClusterId, Scenario};

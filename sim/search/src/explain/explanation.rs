@@ -206,7 +206,8 @@ impl<'a> Life<'a> {
         let removed = successor.map(|term| term.at).or(self.removals.last().map(|it| it.at));
         let gone = removed.or(is_lost.then_some(context.found_at))?;
 
-        let next = successor.and_then(|term| history.node(*cluster, term.broker));
+        let next = successor.into_iter().flat_map(|term| leaders.nodes_of(term));
+        let next = next.filter_map(|id| history.node(*cluster, id));
         let holders = self.copies.iter().chain([&self.written]).map(|it| it.proc);
         let procs = Vec::from_iter(SortedSet::from_iter(holders.chain(next)));
         // A deposed leader can write a record after the election.

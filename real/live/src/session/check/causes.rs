@@ -97,11 +97,12 @@ impl ClusterHistory {
         match clue {
             Clue::None => Vec::new(),
             Clue::Gone(record) => {
-                let next =
-                    self.partitions.get(&record.partition).and_then(|it| it.leaders.leader_without(record));
-                let procs = Vec::from_iter(
-                    node(record.broker).into_iter().chain(next.and_then(|it| node(it.broker))),
-                );
+                let Some(leaders) = self.partitions.get(&record.partition).map(|known| &known.leaders) else {
+                    return Vec::new();
+                };
+                let next = leaders.leader_without(record);
+                let ids = next.into_iter().flat_map(|term| leaders.nodes_of(term)).chain([record.broker]);
+                let procs = Vec::from_iter(ids.filter_map(node));
                 let gone = next.map_or(SimTime(u64::MAX), |term| term.at);
 
                 // Without another leader, the time of the loss is unknown, and only a disk can have lost the record.
