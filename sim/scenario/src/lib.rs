@@ -24,6 +24,7 @@ mod syntax;
 
 pub mod format;
 
+pub mod fault;
 pub mod fragment;
 pub mod reference;
 mod topic_requests;
