@@ -174,7 +174,8 @@ const DISK_SCHEMA: Schema = Schema::Object(&Object {
         opt(
             "size",
             Schema::Size,
-            "The new size of the disk of each log directory. With `dir`, only that directory changes.",
+            "The new size of the disk of each log directory. With `dir`, only that directory changes. A \
+             file that Kafka has deleted takes up space until `file.delete.delay.ms` has passed.",
         ),
         opt(
             "stall",

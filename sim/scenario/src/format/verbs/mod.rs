@@ -247,8 +247,8 @@ pub static VERBS: [&VerbSpec; 28] = [
 const COVERED: Field = opt(
     "covered",
     Schema::Bool,
-    "power_off, wipe, restore: Kafka may lose messages when a disk loses data, so such a loss normally does \
-     not fail the run. If true, Highwater checks at this step whether [enough other \
+    "power_off, wipe, restore: Kafka may lose messages when a disk loses data, so such a loss is normally \
+     not a broken guarantee. If true, Highwater checks at this step whether [enough other \
      nodes](faults.md#require-that-kafka-survives-a-lost-disk) have the data. If they do, a loss that this \
      step causes fails the run. Default: `false`.",
 );

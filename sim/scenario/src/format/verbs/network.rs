@@ -160,7 +160,8 @@ const LINK_SCHEMA: Schema = Schema::Object(&Object {
             "idle_timeout",
             Schema::Duration,
             "A connection that has been idle for this long stays open, but delivers nothing more. Some load \
-             balancers do this.",
+             balancers do this. A timeout above two hours has no effect, because TCP then sends a \
+             keepalive.",
         ),
         opt(
             "direction",

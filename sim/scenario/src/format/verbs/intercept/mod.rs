@@ -33,7 +33,8 @@ pub(super) static RELEASE: VerbSpec = VerbSpec {
         "release",
         Schema::Text,
         "Ends an intercept, and delivers the requests or responses that it holds. Give the name from the \
-         intercept's `as`.",
+         intercept's `as`. The step also closes the intercept's silent connections, and resumes the \
+         processes that it has paused. Highwater releases all intercepts after the last step.",
     ),
     extra_keys: &[],
     parse: |verb, names| Ok(Verb::Release(intercept_name(verb.value, names)?)),
@@ -149,7 +150,9 @@ const ACTION_OBJECT: Object = Object {
             "error",
             NAMES,
             "Responds with this error. With a list, Highwater uses the first error that Kafka can return \
-             for this kind of request.",
+             for this kind of request. A request that could not get the error from Kafka passes unchanged. \
+             As on Kafka, a message is stored in spite of `NOT_ENOUGH_REPLICAS_AFTER_APPEND` or \
+             `REQUEST_TIMED_OUT`, and DeleteRecords takes effect in spite of `REQUEST_TIMED_OUT`.",
         )
         .with_values(&[ERRORS]),
         opt(
