@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use account::{RunReport, Verdict};
+use scenario::fault::{FaultKind, Use};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos;
 use sim::runner::{self, RunOptions};
@@ -211,17 +212,17 @@ fn uncoverable_kinds_need_an_explicit_weight() {
         let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
         let steps = file.variant(None).unwrap().steps;
         let scenario::Verb::Chaos(chaos) = &steps[1].verb else { panic!("{:?}", steps[1]) };
-        chaos.faults.iter().map(|(kind, weight)| (kind.word(), *weight)).collect::<Vec<_>>()
+        chaos.faults.iter().map(|(kind, weight)| (kind.name(), *weight)).collect::<Vec<_>>()
     };
     let mut scenario = json("chaos/chaos-small.json");
     let by_default = drawn(&scenario);
     let uncovered: Vec<_> =
-        scenario::ChaosKind::ALL.iter().copied().filter(|kind| !kind.is_default()).collect();
-    assert_eq!(by_default.len() + uncovered.len(), scenario::ChaosKind::ALL.len());
+        FaultKind::IN_CHAOS.iter().copied().filter(|kind| kind.row().in_chaos == Use::OnRequest).collect();
+    assert_eq!(by_default.len() + uncovered.len(), FaultKind::IN_CHAOS.len());
     for kind in &uncovered {
-        assert!(!by_default.iter().any(|(word, _)| *word == kind.word()), "{}", kind.word());
-        scenario["steps"][1]["chaos"]["faults"] = json!({ kind.word(): 2 });
-        assert_eq!(drawn(&scenario), [(kind.word(), 2)]);
+        assert!(!by_default.iter().any(|(word, _)| *word == kind.name()), "{}", kind.name());
+        scenario["steps"][1]["chaos"]["faults"] = json!({ kind.name(): 2 });
+        assert_eq!(drawn(&scenario), [(kind.name(), 2)]);
     }
     for (kind, words) in [("lost_sync", ["lying_sync", "power_off"]), ("bit_flip", ["bit_flip", "node"])] {
         scenario["steps"][1]["chaos"]["faults"] = json!({ kind: 1 });

@@ -9,6 +9,12 @@ pub struct DurationRange {
     pub high: Duration,
 }
 
+impl DurationRange {
+    pub const fn millis(low: u64, high: u64) -> DurationRange {
+        DurationRange { low: Duration::from_millis(low), high: Duration::from_millis(high) }
+    }
+}
+
 impl std::fmt::Display for DurationRange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.low == self.high {

@@ -55,6 +55,14 @@ impl fmt::Display for SimTime {
 pub struct Duration(pub u64);
 
 impl Duration {
+    pub const fn from_millis(millis: u64) -> Duration {
+        Duration(millis * 1_000_000)
+    }
+
+    pub const fn from_secs(seconds: u64) -> Duration {
+        Duration::from_millis(seconds * 1_000)
+    }
+
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / 1e9
     }

@@ -4,19 +4,25 @@
 //! which knows the steps that inject it and those that repair it. [`GeneratedStep`] writes a step as JSON. The runner
 //! parses that like a user's step, so a generator can do nothing that a scenario file could not.
 
+mod command;
+mod hardware;
 mod hosts;
 mod intercept;
 mod kind;
+mod network;
 mod step;
 mod until;
 
+pub use command::ToolRun;
+pub use hardware::{FaultyDisk, Skew};
 pub use hosts::Hosts;
-pub use intercept::{InterceptRule, Party, RequestAction, Times, When};
+pub use intercept::{AfterDrop, InterceptRule, Party, RequestAction, Times, When};
 pub use kind::{FaultKind, FaultRow, Targets, Use};
+pub use network::{CutShape, Links, Lookups};
 pub use step::{Action, GeneratedStep};
 pub use until::Until;
 
-use crate::Unsynced;
+use crate::{LinkSettings, Unsynced};
 
 /// One thing that goes wrong, with its target.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +37,18 @@ pub enum Fault {
     /// The nodes are killed, and get empty disks.
     Wipe(Vec<Hosts>),
     Cut([Hosts; 2]),
+    /// A cut whose repair leaves other cuts in place, so it must share no link with them.
+    CutLinks {
+        links: Links,
+        /// Open connections are reset at once.
+        resets: bool,
+        /// New connections are accepted, but deliver nothing.
+        jams: bool,
+    },
+    Link(Links, LinkSettings),
+    UnknownHost(Lookups),
+    Disk(FaultyDisk),
+    Clock(Hosts, Skew),
     Intercept {
         name: String,
         rule: InterceptRule,
@@ -46,6 +64,11 @@ impl Fault {
             Fault::Pause(processes) => Action::Pause(processes),
             Fault::PowerOff(nodes, unsynced) => Action::PowerOff(nodes, unsynced),
             Fault::Cut(sides) => Action::Cut(sides),
+            Fault::CutLinks { links, resets, jams } => Action::CutLinks { links, resets, jams },
+            Fault::Link(links, settings) => Action::Link(links, settings),
+            Fault::UnknownHost(lookups) => Action::FailLookups(lookups),
+            Fault::Disk(disk) => Action::Disk(disk),
+            Fault::Clock(host, skew) => Action::Clock(host, skew),
             Fault::Intercept { name, rule } => return vec![Action::Intercept(rule).named(&name)],
             Fault::Wipe(nodes) => {
                 let kill = Action::Kill(Hosts::one_or_list(nodes.clone()));
@@ -69,6 +92,11 @@ impl Fault {
             Fault::Pause(processes) => Action::Resume(processes),
             // Two cuts can share a link, so one cannot end without the other.
             Fault::Cut(_) => Action::HealAll,
+            Fault::CutLinks { links, .. } => Action::Heal(links),
+            Fault::Link(links, _) => Action::RepairLinks(links),
+            Fault::UnknownHost(lookups) => Action::RepairLookups(lookups),
+            Fault::Disk(disk) => Action::RepairDisk(disk.node),
+            Fault::Clock(host, _) => Action::RepairClock(host),
             Fault::Intercept { name, .. } => Action::Release(name),
         }
     }

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Hosts;
+use crate::condition::Reaction;
 
 /// A state of a run. A partition is named as in `orders-0`.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,6 +17,7 @@ pub enum Until {
     Event(&'static str),
     ActiveController,
     Running(Hosts),
+    NotStopping(Hosts),
     /// `None` means that the partition has no leader.
     Leader {
         partition: String,
@@ -37,6 +39,14 @@ pub enum Until {
         topic: String,
         size: usize,
     },
+    /// Each partition of the topic has exactly this many replicas in sync.
+    TopicIsr {
+        topic: String,
+        size: usize,
+    },
+    TopicHasLeaders {
+        topic: String,
+    },
     SameLog {
         partition: String,
         is_same: bool,
@@ -49,6 +59,46 @@ pub enum Until {
     Committed {
         group: String,
     },
+    Stable {
+        group: String,
+    },
+    LagAtMost {
+        group: String,
+        lag: i64,
+    },
+    Sent {
+        client: String,
+        at_least: u32,
+    },
+    Acked {
+        client: String,
+        at_least: u32,
+    },
+    /// The client has got an acknowledgement in the last second.
+    GetsAcks {
+        client: String,
+    },
+    /// The client has received a message.
+    Received {
+        client: String,
+    },
+    /// The program shows one of the reactions.
+    Reacts {
+        client: String,
+        reactions: Vec<Reaction>,
+    },
+    /// The opposite of [`Reaction::Exits`].
+    NoExit {
+        client: String,
+    },
+    StartsAtMost {
+        client: String,
+        starts: u32,
+    },
+    /// A mirror has copied everything of a flow, such as `dc1->dc2`.
+    Mirrored {
+        flow: String,
+    },
 }
 
 impl Until {
@@ -60,6 +110,7 @@ impl Until {
             Until::Event(name) => json!({ "event": name }),
             Until::ActiveController => json!({ "quorum": true, "leader": { "not": "none" } }),
             Until::Running(nodes) => json!({ "node": nodes, "state": "running" }),
+            Until::NotStopping(nodes) => json!({ "node": nodes, "state": { "not": "stopping" } }),
             Until::Leader { partition, leader } => {
                 json!({ "partition": partition, "leader": leader.clone().unwrap_or("none".into()) })
             }
@@ -73,11 +124,34 @@ impl Until {
             Until::TopicIsrAtLeast { topic, size } => {
                 json!({ "topic": topic, "isr_size": { "at_least": size } })
             }
+            Until::TopicIsr { topic, size } => json!({ "topic": topic, "isr_size": size }),
+            Until::TopicHasLeaders { topic } => json!({ "topic": topic, "leader": { "not": "none" } }),
             Until::SameLog { partition, is_same } => json!({ "partition": partition, "same_log": is_same }),
             Until::Written { partition } => {
                 json!({ "partition": partition, "high_watermark": { "at_least": 1 } })
             }
             Until::Committed { group } => json!({ "group": group, "committed": { "at_least": 1 } }),
+            Until::Stable { group } => json!({ "group": group, "state": "Stable" }),
+            Until::LagAtMost { group, lag } => json!({ "group": group, "lag": { "at_most": lag } }),
+            Until::Sent { client, at_least } => json!({ "client": client, "sent": { "at_least": at_least } }),
+            Until::Acked { client, at_least } => {
+                json!({ "client": client, "acked": { "at_least": at_least } })
+            }
+            Until::GetsAcks { client } => {
+                json!({ "client": client, "acked_rate": { "at_least": "1/s", "over": "1s" } })
+            }
+            Until::Received { client } => json!({ "client": client, "received": { "at_least": 1 } }),
+            Until::Reacts { client, reactions } => {
+                let names: Vec<&str> = reactions.iter().map(|reaction| reaction.name()).collect();
+                json!({ "client": client, "reacts": names })
+            }
+            Until::NoExit { client } => {
+                json!({ "client": client, "reacts": { "not": Reaction::Exits.name() } })
+            }
+            Until::StartsAtMost { client, starts } => {
+                json!({ "client": client, "starts": { "at_most": starts } })
+            }
+            Until::Mirrored { flow } => json!({ "mirror": flow, "behind": 0 }),
         }
     }
 }

@@ -5,9 +5,10 @@ use std::ops::Range;
 use scenario::condition::{Insight, Test};
 use scenario::diagnostic::Diagnostic;
 use scenario::events::ReportingNodes;
+use scenario::fault::FaultKind;
 use scenario::{
-    BOOTSTRAP_SERVERS, ChaosKind, Client, ClientKind, Cluster, Condition, DeclaredViolation,
-    DeclaredViolations, LAB, LinkSettings, RollUntil, Scenario, Step, Target, Verb,
+    BOOTSTRAP_SERVERS, Client, ClientKind, Cluster, Condition, DeclaredViolation, DeclaredViolations, LAB,
+    LinkSettings, RollUntil, Scenario, Step, Target, Verb,
 };
 use world::intercept::{Action, Victim};
 
@@ -103,11 +104,11 @@ pub trait Capabilities {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported>;
 
     /// Returns whether chaos can draw a kind of fault.
-    fn supports_fault(&self, kind: ChaosKind) -> Result<(), Unsupported> {
+    fn supports_fault(&self, kind: FaultKind) -> Result<(), Unsupported> {
         self.supports(match kind {
-            ChaosKind::Disk | ChaosKind::BitFlip | ChaosKind::LostSync => Capability::DiskFaults,
-            ChaosKind::Hostile => Capability::HostileClients,
-            ChaosKind::Voters => Capability::DynamicQuorum,
+            FaultKind::Disk | FaultKind::BitFlip | FaultKind::LostSync => Capability::DiskFaults,
+            FaultKind::Hostile => Capability::HostileClients,
+            FaultKind::Voters => Capability::DynamicQuorum,
             _ => Capability::Chaos,
         })
     }

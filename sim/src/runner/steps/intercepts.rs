@@ -14,7 +14,7 @@ use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 pub fn uses_intercepts(scenario: &Scenario) -> bool {
     any_verb(&scenario.steps, &|verb| match verb {
         Verb::Intercept(intercept) => !intercept.is_between_nodes,
-        Verb::Chaos(chaos) => chaos.faults.iter().any(|(kind, _)| kind.is_intercept()),
+        Verb::Chaos(chaos) => chaos.faults.iter().any(|(kind, _)| kind.is_on_client_requests()),
         _ => false,
     })
 }

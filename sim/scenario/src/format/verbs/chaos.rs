@@ -3,6 +3,7 @@
 use super::VerbSpec;
 use crate::Verb;
 use crate::diagnostic::Diagnostic;
+use crate::fault::{FaultKind, Use};
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::Tree;
@@ -74,112 +75,17 @@ const CHAOS_SCHEMA: Schema = Schema::Object(&Object {
     ],
 });
 
-const CHAOS_KINDS: [Field; ChaosKind::ALL.len()] = {
+const CHAOS_KINDS: [Field; FaultKind::IN_CHAOS.len()] = {
     let weight = opt("", Schema::Int(0, 1_000_000), "");
-    let mut fields = [weight; ChaosKind::ALL.len()];
+    let mut fields = [weight; FaultKind::IN_CHAOS.len()];
     let mut index = 0;
     while index < fields.len() {
-        fields[index].name = ChaosKind::ALL[index].word();
-        fields[index].doc = ChaosKind::ALL[index].description();
+        fields[index].name = FaultKind::IN_CHAOS[index].name();
+        fields[index].doc = FaultKind::IN_CHAOS[index].description();
         index += 1;
     }
     fields
 };
-
-/// A kind of fault that chaos can inject. `description` says what each does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, strum::VariantArray)]
-#[strum(serialize_all = "snake_case", const_into_str)]
-pub enum ChaosKind {
-    Kill,
-    CrashLoop,
-    Stop,
-    PowerOff,
-    Wipe,
-    StaleDisk,
-    Pause,
-    Cut,
-    Link,
-    Disk,
-    Clock,
-    ClientKill,
-    ClientStop,
-    Hostile,
-    Admin,
-    Voters,
-    BitFlip,
-    LostSync,
-    UncleanElection,
-    RequestDrop,
-    RequestError,
-    RequestDelay,
-    RequestKill,
-    NodeRequestDrop,
-    NodeRequestDelay,
-}
-
-impl ChaosKind {
-    /// All kinds, in the order of the manual.
-    pub const ALL: &[ChaosKind] = <ChaosKind as strum::VariantArray>::VARIANTS;
-
-    /// Returns the kind's name in scenario files.
-    pub const fn word(self) -> &'static str {
-        self.into_str()
-    }
-
-    /// Describes the kind for the reference page.
-    const fn description(self) -> &'static str {
-        use ChaosKind::*;
-        match self {
-            Kill => "Kills a node, and starts it again.",
-            CrashLoop => "Kills a node or cuts its power several times, each time soon after it starts.",
-            Stop => "Stops a node cleanly, and starts it again.",
-            PowerOff => "Cuts the power of a node, and starts it again.",
-            Wipe => "Restarts a node with an empty disk.",
-            StaleDisk => "Restarts a broker with an old copy of its disk, or with another broker's disk.",
-            Pause => "Freezes a node or a client for a while.",
-            Cut => {
-                "Partitions the network for a while, makes lookups of host names fail, or resets \
-                 connections."
-            }
-            Link => "Gives links a high latency, packet loss or a low bandwidth for a while.",
-            Disk => "Gives a disk, a log directory or a partition's files a fault for a while.",
-            Clock => "Makes the wall clock of a node or a client jump or drift for a while.",
-            ClientKill => "Kills a client, and starts it again.",
-            ClientStop => "Stops a client cleanly, and starts it again.",
-            Hostile => "Runs one of the scenario's hostile clients that is not running already.",
-            Admin => {
-                "Acts like an operator: changes replicas, settings, topics or leaders, or restarts nodes."
-            }
-            Voters => {
-                "Removes a controller from the quorum, and adds it back. This needs \
-                 `controller.quorum.bootstrap.servers`."
-            }
-            BitFlip => "Flips a bit on a node's disk.",
-            LostSync => "Makes a disk report syncs that it has not done, and then cuts the node's power.",
-            UncleanElection => "Asks for an unclean election.",
-            RequestDrop => "Loses requests of a client, or their responses.",
-            RequestError => "Responds to requests of a client with a transient error.",
-            RequestDelay => "Delays requests of a client, or their responses.",
-            RequestKill => "Kills a client just before or after a request is applied, and starts it again.",
-            NodeRequestDrop => "Loses requests from one node to others, or their responses.",
-            NodeRequestDelay => "Delays requests from one node to others, or their responses.",
-        }
-    }
-
-    /// Returns true if the kind is drawn without `faults`: `keep` can cover it, so that all guarantees hold despite
-    /// it, and it needs no proxy in front of the brokers.
-    pub fn is_default(self) -> bool {
-        !matches!(self, ChaosKind::BitFlip | ChaosKind::LostSync | ChaosKind::UncleanElection)
-            && !matches!(self, ChaosKind::NodeRequestDrop | ChaosKind::NodeRequestDelay)
-            && !self.is_intercept()
-    }
-
-    /// Returns true if the kind acts on single requests of clients.
-    pub fn is_intercept(self) -> bool {
-        use ChaosKind::*;
-        matches!(self, RequestDrop | RequestError | RequestDelay | RequestKill)
-    }
-}
 
 /// Properties that chaos preserves at all times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -199,7 +105,7 @@ pub struct Chaos {
     /// Interval between faults.
     pub every: DurationRange,
     /// Kinds with a nonzero weight, in the order of the manual.
-    pub faults: Vec<(ChaosKind, u32)>,
+    pub faults: Vec<(FaultKind, u32)>,
     pub keep: Keep,
     /// If true, each seed draws its own subset of the kinds, its own weights and its own rate.
     pub swarm: bool,
@@ -215,11 +121,11 @@ fn chaos(tree: &Tree) -> Result<Chaos, Diagnostic> {
             "the interval between faults is zero, expected one such as \"2s..10s\"",
         ));
     }
-    let weight = |kind: ChaosKind| match tree.field("faults") {
-        None => u32::from(kind.is_default()),
-        Some(faults) => faults.field(kind.word()).and_then(Tree::integer).unwrap_or(0) as u32,
+    let weight = |kind: FaultKind| match tree.field("faults") {
+        None => u32::from(kind.row().in_chaos == Use::ByDefault),
+        Some(faults) => faults.field(kind.name()).and_then(Tree::integer).unwrap_or(0) as u32,
     };
-    let faults: Vec<(ChaosKind, u32)> = ChaosKind::ALL
+    let faults: Vec<(FaultKind, u32)> = FaultKind::IN_CHAOS
         .iter()
         .copied()
         .map(|kind| (kind, weight(kind)))

@@ -91,15 +91,21 @@ impl DiskFault {
         match self.fault {
             None if self.size.is_some() => "size",
             None => "none",
-            Some(FaultKind::Full) => "full",
-            Some(FaultKind::Slow(_)) => "slow",
-            Some(FaultKind::ReadError) => "read_error",
-            Some(FaultKind::WriteError) => "write_error",
-            Some(FaultKind::SyncError) => "sync_error",
-            Some(FaultKind::LyingSync) => "lying_sync",
-            Some(FaultKind::BitFlip(..)) => "bit_flip",
-            Some(FaultKind::Offline) => "offline",
+            Some(kind) => disk_fault_word(kind),
         }
+    }
+}
+
+pub(crate) fn disk_fault_word(kind: FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Full => "full",
+        FaultKind::Slow(_) => "slow",
+        FaultKind::ReadError => "read_error",
+        FaultKind::WriteError => "write_error",
+        FaultKind::SyncError => "sync_error",
+        FaultKind::LyingSync => "lying_sync",
+        FaultKind::BitFlip(..) => "bit_flip",
+        FaultKind::Offline => "offline",
     }
 }
 

@@ -16,11 +16,11 @@ pub(crate) mod send;
 pub(crate) mod show;
 
 pub use account::VerbKind;
-pub use chaos::{Chaos, ChaosKind, Keep};
+pub use chaos::{Chaos, Keep};
 pub use clock::Clock;
 pub use command::{Command, Pattern, TypedInput, tools};
-pub(crate) use disks::cluster_id;
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
+pub(crate) use disks::{cluster_id, disk_fault_word};
 pub use expect::Expect;
 pub use intercept::Intercept;
 pub use members::RemoveMember;

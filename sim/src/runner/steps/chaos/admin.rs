@@ -1,7 +1,8 @@
 //! Operator actions during chaos: commands that run in the background on the lab host. Their output is not
 //! checked, because a degraded cluster may reject them.
 
-use serde_json::{Value, json};
+use scenario::fault::{Action, ToolRun};
+use serde_json::json;
 use wire::sans_io::Nanos;
 use world::rng::SimRng;
 
@@ -23,9 +24,9 @@ pub fn candidates(draw: &Draw<'_>, rng: &mut SimRng) -> Vec<Candidate> {
     match action {
         0 => vec![rolling(draw.plan.order(draw.slot, &brokers))],
         1 | 2 => reassignments(draw, number),
-        3 => vec![command(draw, settings(draw, number), Value::Null)],
-        4 => vec![command(draw, PREFERRED.to_owned(), Value::Null)],
-        _ => vec![command(draw, scratch(draw, action, number), Value::Null)],
+        3 => vec![command(draw, &settings(draw, number))],
+        4 => vec![command(draw, PREFERRED)],
+        _ => vec![command(draw, &scratch(draw, action, number))],
     }
 }
 
@@ -33,21 +34,17 @@ fn rolling(brokers: Vec<String>) -> Candidate {
     Candidate { keys: vec![keys::ROLLING.to_owned()], rolling: brokers, ..Candidate::default() }
 }
 
-/// Builds a step that runs a command in the background.
-fn in_background(draw: &Draw<'_>, command_line: &str, files: Value, suffix: &str) -> Value {
+/// Returns a run of a command in the background.
+fn in_background(draw: &Draw<'_>, command_line: &str, suffix: &str) -> ToolRun {
     let servers: Vec<String> = bootstrap(&draw.runner.scenario).iter().map(ToString::to_string).collect();
     let (tool, rest) = command_line.split_once(' ').expect("the command line has a tool name and options");
     let line = format!("{tool} --bootstrap-server {} {rest}", servers.join(","));
     let name = format!("chaos-{}-{}{suffix}", draw.runner.chaos_count, draw.slot.number);
-    let mut step = json!({ "command": line, "background": name });
-    if !files.is_null() {
-        step["files"] = files;
-    }
-    step
+    ToolRun::in_background(line, name)
 }
 
-fn command(draw: &Draw<'_>, command_line: String, files: Value) -> Candidate {
-    Candidate { inject: vec![in_background(draw, &command_line, files, "")], ..Candidate::default() }
+fn command(draw: &Draw<'_>, command_line: &str) -> Candidate {
+    Candidate::once(Action::Command(in_background(draw, command_line, "")))
 }
 
 /// Removes a voter from a dynamic quorum and adds it back later. In between it counts as down, which protects
@@ -68,9 +65,9 @@ pub fn voters(draw: &Draw<'_>, duration: Nanos) -> Vec<Candidate> {
         );
         let add = format!("kafka-metadata-quorum --command-config {name}:server.properties add-controller");
         Candidate {
-            inject: vec![in_background(draw, &remove, Value::Null, "")],
+            inject: vec![Action::Command(in_background(draw, &remove, "")).into()],
             recovery: Recovery {
-                steps: vec![in_background(draw, &add, Value::Null, "-back")],
+                steps: vec![Action::Command(in_background(draw, &add, "-back"))],
                 ..Recovery::default()
             },
             impact: FaultImpact {
@@ -88,8 +85,7 @@ pub fn voters(draw: &Draw<'_>, duration: Nanos) -> Vec<Candidate> {
 
 /// Runs an unclean election, which may choose replicas that lack committed records.
 pub fn unclean_election(draw: &Draw<'_>) -> Candidate {
-    let command_line = "kafka-leader-election --election-type unclean --all-topic-partitions";
-    command(draw, command_line.to_owned(), Value::Null)
+    command(draw, "kafka-leader-election --election-type unclean --all-topic-partitions")
 }
 
 /// Reorders or moves the replicas of a partition of a client's topic. Only fully replicated partitions
@@ -124,9 +120,9 @@ fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
         }
         let plan = json!({ "version": 1, "partitions": [
             { "topic": topic, "partition": partition_index, "replicas": target }] });
-        let command_line =
-            "kafka-reassign-partitions --reassignment-json-file move.json --execute".to_owned();
-        all.push(command(draw, command_line, json!({ "move.json": plan })));
+        let command_line = "kafka-reassign-partitions --reassignment-json-file move.json --execute";
+        let run = ToolRun { file: Some(("move.json", plan)), ..in_background(draw, command_line, "") };
+        all.push(Candidate::once(Action::Command(run)));
     }
     all
 }

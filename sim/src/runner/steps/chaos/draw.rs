@@ -1,20 +1,24 @@
 //! Generates the candidate faults of each kind for one slot, in the order in which they are tried.
 //!
-//! A candidate consists of scenario steps in JSON, so chaos can only do what a scenario file could. All
+//! A candidate consists of ordinary scenario steps, so chaos can only do what a scenario file could. All
 //! random numbers are drawn whether or not a candidate is possible: the cluster's state affects which fault
 //! happens, but never the random sequence.
 
-use scenario::{ChaosKind, ClientKind};
-use serde_json::{Value, json};
+use scenario::fault::{
+    Action, CutShape, Fault, FaultKind, FaultyDisk, GeneratedStep, Hosts, Links, Lookups, Skew,
+};
+use scenario::{ClientKind, Direction, Duration, DurationRange, LinkSettings, Unsynced};
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 use world::rng::SimRng;
-use world::{Between, ProcState, World};
+use world::{Between, CorruptionTarget, FaultKind as DiskFaultKind, ProcState, World};
 
 use super::keep::{self, FaultImpact, pair};
 use super::plan::{Plan, Slot};
 use super::{admin, keys, requests};
 use crate::runner::ScenarioRunner;
+
+const DIRECTIONS: [Direction; 4] = [Direction::Both, Direction::Both, Direction::Forth, Direction::Back];
 
 /// Actions that end a fault, in order.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -22,7 +26,7 @@ pub struct Recovery {
     /// Processes to kill, if they are alive.
     pub down: Vec<String>,
     /// Steps to execute.
-    pub steps: Vec<Value>,
+    pub steps: Vec<Action>,
     /// Processes to start or resume.
     pub recover: Vec<String>,
 }
@@ -31,7 +35,7 @@ pub struct Recovery {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Candidate {
     /// Steps that inject the fault.
-    pub inject: Vec<Value>,
+    pub inject: Vec<GeneratedStep>,
     pub recovery: Recovery,
     /// Effect on the properties in `keep`.
     pub impact: FaultImpact,
@@ -43,6 +47,25 @@ pub struct Candidate {
     /// Follow-up faults with their delays from the start of this one. Each is injected as soon as it is
     /// allowed.
     pub follow_ups: Vec<(Nanos, Candidate)>,
+}
+
+impl Candidate {
+    /// Returns a candidate that injects a fault, and repairs it after `duration`.
+    pub fn of(fault: &Fault, duration: Nanos) -> Candidate {
+        let recovery = match fault.repair() {
+            // The process may be in any state by then, which decides the steps that bring it back.
+            Action::Start(Hosts::Named(name)) | Action::Resume(Hosts::Named(name)) => {
+                Recovery { recover: vec![name], ..Recovery::default() }
+            }
+            repair => Recovery { steps: vec![repair], ..Recovery::default() },
+        };
+        Candidate { inject: fault.steps(), recovery, duration, ..Candidate::default() }
+    }
+
+    /// Returns a candidate that has no duration and no repair.
+    pub fn once(action: Action) -> Candidate {
+        Candidate { inject: vec![action.into()], ..Candidate::default() }
+    }
 }
 
 /// Context for generating candidates.
@@ -73,12 +96,12 @@ fn pick<T: Clone>(rng: &mut SimRng, items: &[T]) -> T {
     items[rng.below(items.len() as u64) as usize].clone()
 }
 
-fn power_off(name: &str, unsynced: &str) -> Value {
-    json!({ "power_off": name, "unsynced": unsynced })
+fn stop(processes: Hosts) -> Fault {
+    Fault::Stop { processes, waits: false }
 }
 
-fn format_duration(nanos: Nanos) -> String {
-    format!("{}ms", nanos.as_millis())
+fn crash(node: Hosts, loses_power: bool) -> Fault {
+    if loses_power { Fault::PowerOff(node, Unsynced::ByChance) } else { Fault::Kill(node) }
 }
 
 impl Draw<'_> {
@@ -87,38 +110,43 @@ impl Draw<'_> {
         let mut rng = self.plan.rng(self.slot);
         let duration = Nanos(random_duration(&mut rng).0.min(self.remaining.0));
         match self.slot.kind {
-            ChaosKind::Kill => self.processes(self.nodes(), duration, |name| json!({ "kill": name })),
-            ChaosKind::CrashLoop => self.crash_loops(&mut rng),
-            ChaosKind::Stop => {
-                self.processes(self.nodes(), duration, |name| json!({ "stop": name, "wait": false }))
+            FaultKind::Kill => self.processes(self.nodes(), duration, Fault::Kill),
+            FaultKind::CrashLoop => self.crash_loops(&mut rng),
+            FaultKind::Stop => self.processes(self.nodes(), duration, stop),
+            FaultKind::PowerOff => {
+                let unsynced =
+                    pick(&mut rng, &[Unsynced::ByChance, Unsynced::ByChance, Unsynced::Lost, Unsynced::Kept]);
+                self.processes(self.nodes_with_honest_disks(), duration, |node| {
+                    Fault::PowerOff(node, unsynced)
+                })
             }
-            ChaosKind::PowerOff => {
-                let unsynced = pick(&mut rng, &["by chance", "by chance", "lost", "kept"]);
-                self.processes(self.nodes_with_honest_disks(), duration, |name| power_off(name, unsynced))
-            }
-            ChaosKind::Wipe => self.wipes(&mut rng, duration),
-            ChaosKind::StaleDisk => self.stale_disks(&mut rng, duration),
-            ChaosKind::Pause => self.pauses(duration),
-            ChaosKind::ClientKill => self.processes(self.clients(), duration, |name| json!({ "kill": name })),
-            ChaosKind::Cut => self.cuts(&mut rng, duration),
-            ChaosKind::Link => self.links(&mut rng, duration),
-            ChaosKind::Disk => self.disks(&mut rng, duration),
-            ChaosKind::Clock => self.clocks(&mut rng, duration),
-            ChaosKind::ClientStop => {
-                self.processes(self.clients(), duration, |name| json!({ "stop": name, "wait": false }))
-            }
-            ChaosKind::Hostile => self.hostile(duration),
-            ChaosKind::Admin => admin::candidates(self, &mut rng),
-            ChaosKind::Voters => admin::voters(self, duration),
-            ChaosKind::BitFlip => self.bit_flips(),
-            ChaosKind::LostSync => self.lost_syncs(duration),
-            ChaosKind::UncleanElection => vec![admin::unclean_election(self)],
-            ChaosKind::RequestDrop
-            | ChaosKind::RequestError
-            | ChaosKind::RequestDelay
-            | ChaosKind::RequestKill => requests::candidates(self, &mut rng, duration),
-            ChaosKind::NodeRequestDrop | ChaosKind::NodeRequestDelay => {
+            FaultKind::Wipe => self.wipes(&mut rng, duration),
+            FaultKind::StaleDisk => self.stale_disks(&mut rng, duration),
+            FaultKind::Pause => self.pauses(duration),
+            FaultKind::ClientKill => self.processes(self.clients(), duration, Fault::Kill),
+            FaultKind::Cut => self.cuts(&mut rng, duration),
+            FaultKind::Link => self.links(&mut rng, duration),
+            FaultKind::Disk => self.disks(&mut rng, duration),
+            FaultKind::Clock => self.clocks(&mut rng, duration),
+            FaultKind::ClientStop => self.processes(self.clients(), duration, stop),
+            FaultKind::Hostile => self.hostile(duration),
+            FaultKind::Admin => admin::candidates(self, &mut rng),
+            FaultKind::Voters => admin::voters(self, duration),
+            FaultKind::BitFlip => self.bit_flips(),
+            FaultKind::LostSync => self.lost_syncs(duration),
+            FaultKind::UncleanElection => vec![admin::unclean_election(self)],
+            FaultKind::RequestDrop
+            | FaultKind::RequestError
+            | FaultKind::RequestDelay
+            | FaultKind::RequestKill => requests::candidates(self, &mut rng, duration),
+            FaultKind::NodeRequestDrop | FaultKind::NodeRequestDelay => {
                 requests::between_nodes(self, &mut rng, duration)
+            }
+            FaultKind::Rack
+            | FaultKind::ReplacePods
+            | FaultKind::ControllerWipe
+            | FaultKind::RollingRestart => {
+                unreachable!("a chaos step has only the kinds in `FaultKind::IN_CHAOS`")
             }
         }
     }
@@ -142,27 +170,37 @@ impl Draw<'_> {
         self.runner.scenario.cluster.nodes.iter().find(|n| n.name == *name).map(|n| n.id)
     }
 
-    /// Returns a candidate for each running target. `step` terminates or suspends the process.
+    /// Returns a candidate for each running target, which counts as down while the fault lasts.
     fn processes(
         &self,
         targets: Vec<String>,
         duration: Nanos,
-        step: impl Fn(&str) -> Value,
+        fault: impl Fn(Hosts) -> Fault,
     ) -> Vec<Candidate> {
-        let targets = self.plan.order(self.slot, &targets).into_iter().filter(|name| self.is_running(name));
-        let candidate = |name: String| Candidate {
-            inject: vec![step(&name)],
-            recovery: Recovery { recover: vec![name.clone()], ..Recovery::default() },
-            impact: FaultImpact {
-                down: self.id(&name).into_iter().collect(),
-                duration: duration.0,
-                ..FaultImpact::default()
-            },
-            duration,
-            keys: vec![keys::process(&name)],
-            ..Candidate::default()
-        };
-        targets.map(candidate).collect()
+        let candidate = |name: String| self.on_process(&name, &fault(Hosts::from(&name)), duration);
+        self.running(&targets).map(candidate).collect()
+    }
+
+    /// Returns the targets that are running, in the order in which to try them.
+    fn running(&self, targets: &[String]) -> impl Iterator<Item = String> {
+        self.plan.order(self.slot, targets).into_iter().filter(|name| self.is_running(name))
+    }
+
+    fn on_process(&self, name: &str, fault: &Fault, duration: Nanos) -> Candidate {
+        let down = self.id(name).into_iter().collect();
+        Candidate {
+            impact: FaultImpact { down, duration: duration.0, ..FaultImpact::default() },
+            keys: vec![keys::process(name)],
+            ..Candidate::of(fault, duration)
+        }
+    }
+
+    /// The node is brought back after the repair, since the fault may halt it.
+    fn on_disk(&self, name: &str, disk: FaultyDisk, duration: Nanos) -> Candidate {
+        let mut candidate = self.on_process(name, &Fault::Disk(disk), duration);
+        candidate.keys.push(keys::disk(name));
+        candidate.recovery.recover.push(name.to_owned());
+        candidate
     }
 
     /// Returns the nodes whose disks never faked an fsync. On the others, a power loss destroys data that no
@@ -186,8 +224,7 @@ impl Draw<'_> {
         let down = rng.between(ms(10, 1_000));
         let uptimes: Vec<Nanos> = (0..times).map(|_| rng.between(ms(50, 4_000))).collect();
         let targets = if power { self.nodes_with_honest_disks() } else { self.nodes() };
-        let step = |name: &str| if power { power_off(name, "by chance") } else { json!({ "kill": name }) };
-        let mut all = self.processes(targets, down, step);
+        let mut all = self.processes(targets, down, |node| crash(node, power));
         for candidate in &mut all {
             let once = candidate.clone();
             let mut at = 0;
@@ -207,11 +244,10 @@ impl Draw<'_> {
         let setting = self.runner.scenario.cluster.config.get("controller.quorum.auto.join.enable");
         let rejoins = dynamic && setting.is_some_and(|value| value == "true");
         let targets = if rejoins { self.nodes() } else { self.broker_only_nodes() };
-        let step = |name: &str| if power { power_off(name, "by chance") } else { json!({ "kill": name }) };
-        let mut all = self.processes(targets, duration, step);
+        let mut all = self.processes(targets, duration, |node| crash(node, power));
         for candidate in &mut all {
             let name = candidate.recovery.recover[0].clone();
-            candidate.inject.push(json!({ "wipe": name }));
+            candidate.inject.push(Action::Wipe(name.into()).into());
         }
         all
     }
@@ -223,26 +259,23 @@ impl Draw<'_> {
         let foreign_disk = rng.below(4) == 0;
         let age = rng.between(Between { low: Nanos::from_millis(100), high: Nanos::from_secs(15) });
         let brokers = self.broker_only_nodes();
-        let mut all = self.processes(brokers.clone(), duration, |name| json!({ "kill": name }));
+        let mut all = self.processes(brokers.clone(), duration, Fault::Kill);
         for candidate in &mut all {
             let name = candidate.recovery.recover[0].clone();
             let snapshot_name = format!("chaos-{}-{}", self.runner.chaos_count, self.slot.number);
-            let take_snapshot = json!({ "snapshot": { "node": name, "name": snapshot_name } });
-            let restore = json!({ "restore": { "node": name, "snapshot": snapshot_name } });
+            let node = Hosts::from(&name);
+            let take_snapshot = Action::Snapshot { node: node.clone(), name: snapshot_name.clone() };
+            let restore = Action::Restore { node: node.clone(), snapshot: snapshot_name };
             if !foreign_disk {
-                candidate.inject.push(restore);
+                candidate.inject.push(restore.into());
                 let crash = std::mem::take(candidate);
-                *candidate = Candidate {
-                    inject: vec![take_snapshot],
-                    follow_ups: vec![(age, crash)],
-                    ..Candidate::default()
-                };
+                *candidate = Candidate { follow_ups: vec![(age, crash)], ..Candidate::once(take_snapshot) };
                 continue;
             }
             let Some(donor) = brokers.iter().find(|other| **other != name) else { continue };
-            candidate.inject.insert(0, take_snapshot);
-            candidate.inject.push(json!({ "restore": { "node": name, "from": donor } }));
-            candidate.inject.push(json!({ "start": name }));
+            candidate.inject.insert(0, take_snapshot.into());
+            candidate.inject.push(Action::CopyDisk { node: node.clone(), from: donor.into() }.into());
+            candidate.inject.push(Action::Start(node).into());
             candidate.recovery.down = vec![name];
             candidate.recovery.steps = vec![restore];
         }
@@ -258,7 +291,7 @@ impl Draw<'_> {
             |name: &String| self.world.proc(name).is_none_or(|p| self.world.state(p) == ProcState::Down);
         let waiting = self.plan.order(self.slot, &names).into_iter().filter(is_down);
         let candidate = |name: String| Candidate {
-            inject: vec![json!({ "start": name })],
+            inject: vec![Action::Start(Hosts::from(&name)).into()],
             keys: vec![keys::process(&name)],
             recovery: Recovery { down: vec![name], ..Recovery::default() },
             duration,
@@ -268,24 +301,20 @@ impl Draw<'_> {
     }
 
     fn bit_flips(&self) -> Vec<Candidate> {
-        let flip = |name: String| Candidate {
-            inject: vec![json!({ "disk": { "node": name, "fault": "bit_flip" } })],
-            ..Candidate::default()
-        };
+        let kind = DiskFaultKind::BitFlip(1, CorruptionTarget::Both);
+        let flip = |name: String| Candidate::once(Action::Disk(FaultyDisk::whole(name, kind)));
         self.plan.order(self.slot, &self.nodes()).into_iter().map(flip).collect()
     }
 
     /// Fakes fsyncs for a while, then cuts the power.
     fn lost_syncs(&self, duration: Nanos) -> Vec<Candidate> {
-        let fake_sync = |name: &str| json!({ "disk": { "node": name, "fault": "lying_sync" } });
-        let mut all = self.processes(self.nodes(), duration, fake_sync);
-        for candidate in &mut all {
-            let name = candidate.recovery.recover[0].clone();
-            candidate.keys.push(keys::disk(&name));
-            candidate.recovery.steps =
-                vec![power_off(&name, "lost"), json!({ "disk": { "node": name, "fault": "none" } })];
-        }
-        all
+        let candidate = |name: String| {
+            let mut candidate =
+                self.on_disk(&name, FaultyDisk::whole(&name, DiskFaultKind::LyingSync), duration);
+            candidate.recovery.steps.insert(0, Action::PowerOff(name.into(), Unsynced::Lost));
+            candidate
+        };
+        self.running(&self.nodes()).map(candidate).collect()
     }
 
     /// Pauses a node or a client. A paused leader must not resume before it is fenced and then conclude that
@@ -295,7 +324,7 @@ impl Draw<'_> {
         targets.extend(self.clients());
         let lag_limit = keep::lag_limit(self.runner);
         let wakes_too_late = lag_limit < keep::fenced_after(self.runner);
-        let mut all = self.processes(targets, duration, |name| json!({ "pause": name }));
+        let mut all = self.processes(targets, duration, Fault::Pause);
         for candidate in all.iter_mut().filter(|c| wakes_too_late && !c.impact.down.is_empty()) {
             candidate.duration = Nanos(candidate.duration.0.min(lag_limit));
         }
@@ -315,100 +344,104 @@ impl Draw<'_> {
         senders.iter().flat_map(|x| receivers.iter().map(move |y| (*x, *y))).filter(|(x, y)| x != y).collect()
     }
 
-    /// Draws a shape for a network partition and returns its possible pairs of sides, in the order in which
+    /// Draws shapes for a network partition and returns their possible pairs of sides, in the order in which
     /// to try them.
     fn sides(&self, rng: &mut SimRng) -> Vec<(Vec<String>, Vec<String>)> {
         let shape = rng.below(6);
-        let half = rng.below(u64::MAX);
+        let bits = rng.below(u64::MAX);
+        let within_cluster: &[CutShape] = match shape {
+            0 | 1 => &[CutShape::FromNodes],
+            2 => &[CutShape::BetweenTwoNodes],
+            3 => &[CutShape::FromControllers],
+            4 if bits.is_multiple_of(2) => &[CutShape::FromOneBroker],
+            4 => &[CutShape::FromBrokers],
+            _ => &[CutShape::Split, CutShape::FromNodes],
+        };
+
+        let between_clusters = bits.is_multiple_of(5).then_some(CutShape::BetweenClusters);
+        let shapes = between_clusters.into_iter().chain(within_cluster.iter().copied());
+        let sides = shapes.flat_map(|shape| self.sides_of(shape, bits));
+        sides.filter(|(a, b)| !a.is_empty() && !b.is_empty()).collect()
+    }
+
+    /// Returns the cuts of one shape. `bits` selects the nodes of a split.
+    fn sides_of(&self, shape: CutShape, bits: u64) -> Vec<(Vec<String>, Vec<String>)> {
+        let cluster = &self.runner.scenario.cluster;
         let nodes = self.plan.order(self.slot, &self.nodes());
         let clients = self.plan.order(self.slot, &self.clients());
-        let others = |name: &String| nodes.iter().filter(|n| *n != name).cloned().collect::<Vec<_>>();
-        let controllers: Vec<String> = {
-            let all = self.runner.scenario.cluster.nodes.iter().filter(|n| n.controller);
-            all.map(|n| n.name.clone()).collect()
+        let controllers: Vec<String> =
+            cluster.nodes.iter().filter(|n| n.controller).map(|n| n.name.clone()).collect();
+        let brokers: Vec<String> = nodes.iter().filter(|n| !controllers.contains(n)).cloned().collect();
+        let each_from = |hosts: &[String], side: &[String]| -> Vec<_> {
+            let others = |host: &String| side.iter().filter(|other| *other != host).cloned().collect();
+            hosts.iter().map(|host| (vec![host.clone()], others(host))).collect()
         };
-        let mut sides = Vec::new();
-        // Two data centres from each other.
-        if let Some(other) = self.other_cluster.filter(|_| half.is_multiple_of(5)) {
-            sides.push((vec![self.runner.scenario.cluster.name.clone()], vec![other.to_owned()]));
-        }
+
         match shape {
-            // One node from all other nodes; clients can still reach it.
-            0 | 1 => sides.extend(nodes.iter().map(|n| (vec![n.clone()], others(n)))),
-            // Two nodes from each other.
-            2 => {
+            CutShape::FromNodes => each_from(&nodes, &nodes),
+            CutShape::FromControllers => each_from(&brokers, &controllers),
+            CutShape::FromBrokers => each_from(&clients, &brokers),
+            CutShape::FromOneBroker => each_from(&clients, &brokers[..brokers.len().min(1)]),
+            CutShape::BetweenTwoNodes => {
+                let mut sides = Vec::new();
                 for (index, a) in nodes.iter().enumerate() {
                     sides.extend(nodes[index + 1..].iter().map(|b| (vec![a.clone()], vec![b.clone()])));
                 }
+                sides
             }
-            // A broker from the controllers.
-            3 => {
-                let brokers = nodes.iter().filter(|n| !controllers.contains(n));
-                sides.extend(brokers.map(|n| (vec![n.clone()], controllers.clone())));
-            }
-            // A client from a broker, or from all.
-            4 => {
-                let brokers: Vec<String> =
-                    nodes.iter().filter(|n| !controllers.contains(n)).cloned().collect();
-                let from = if half.is_multiple_of(2) { &brokers[..brokers.len().min(1)] } else { &brokers };
-                sides.extend(clients.iter().map(|c| (vec![c.clone()], from.to_vec())));
-            }
-            // An arbitrary set of nodes from the rest.
-            _ => {
-                let in_half = |index: usize| half >> (index % 64) & 1 == 1;
-                let part = |yes: bool| {
-                    let members = nodes.iter().enumerate().filter(|(index, _)| in_half(*index) == yes);
-                    members.map(|(_, n)| n.clone()).collect::<Vec<_>>()
+            CutShape::Split => {
+                let part = |bit: u64| {
+                    let members =
+                        nodes.iter().enumerate().filter(|(index, _)| bits >> (index % 64) & 1 == bit);
+                    members.map(|(_, n)| n.clone()).collect()
                 };
-                sides.push((part(true), part(false)));
-                sides.extend(nodes.iter().map(|n| (vec![n.clone()], others(n))));
+                vec![(part(1), part(0))]
+            }
+            CutShape::BetweenClusters => {
+                vec![(vec![cluster.name.clone()], Vec::from_iter(self.other_cluster.map(str::to_owned)))]
             }
         }
-        sides.retain(|(a, b)| !a.is_empty() && !b.is_empty());
-        sides
     }
 
     /// Network partitions, jammed links, DNS failures and connection resets.
     fn cuts(&self, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
-        let direction = pick(rng, &["both", "both", "forth", "back"]);
-        let (variant, reset) = (rng.below(8), rng.below(4) == 0);
-        let sides = self.sides(rng);
+        let direction = pick(rng, &DIRECTIONS);
+        let (variant, resets) = (rng.below(8), rng.below(4) == 0);
         let candidate = |(a, b): (Vec<String>, Vec<String>)| {
-            let both = json!([a, b]);
-            let (begin, end) = match variant {
-                0 => (json!({ "reset": { "between": both } }), None),
-                1 => (
-                    json!({ "names": { "fault": "unknown", "at": a, "of": b } }),
-                    Some(json!({ "names": { "fault": "none", "at": a, "of": b } })),
-                ),
-                variant => (
-                    json!({ "cut": { "between": both, "direction": direction, "reset": reset, "jam": variant == 2 } }),
-                    Some(json!({ "heal": { "between": both, "direction": direction } })),
-                ),
-            };
-            let duration = if end.is_some() { duration } else { Nanos::ZERO };
-            let blocked = match begin["cut"]["direction"].as_str() {
-                Some("forth") => self.routes(&a, &b),
-                Some("back") => self.routes(&b, &a),
-                Some(_) => self.routes(&a, &b).into_iter().chain(self.routes(&b, &a)).collect(),
-                None => SortedSet::new(),
+            let sides = [Hosts::list(&a), Hosts::list(&b)];
+            let (fault, blocked) = match variant {
+                0 => return Candidate::once(Action::Reset(sides)),
+                1 => {
+                    let [at, of] = sides.map(Some);
+                    (Fault::UnknownHost(Lookups { at, of }), SortedSet::new())
+                }
+                _ => {
+                    let blocked = match direction {
+                        Direction::Forth => self.routes(&a, &b),
+                        Direction::Back => self.routes(&b, &a),
+                        Direction::Both => {
+                            self.routes(&a, &b).into_iter().chain(self.routes(&b, &a)).collect()
+                        }
+                    };
+                    (
+                        Fault::CutLinks { links: Links { sides, direction }, resets, jams: variant == 2 },
+                        blocked,
+                    )
+                }
             };
 
             Candidate {
-                inject: vec![begin],
-                keys: if end.is_some() { keys::links(&a, &b) } else { Vec::new() },
-                recovery: Recovery { steps: end.into_iter().collect(), ..Recovery::default() },
+                keys: keys::links(&a, &b),
                 impact: FaultImpact {
-                    separated: if variant == 0 { SortedSet::new() } else { self.separated_pairs(&a, &b) },
+                    separated: self.separated_pairs(&a, &b),
                     blocked,
                     duration: duration.0,
                     ..FaultImpact::default()
                 },
-                duration,
-                ..Candidate::default()
+                ..Candidate::of(&fault, duration)
             }
         };
-        sides.into_iter().map(candidate).collect()
+        self.sides(rng).into_iter().map(candidate).collect()
     }
 
     /// Slow, lossy or bandwidth-limited links. A mild fault has no impact. A severe one counts as a partition
@@ -419,42 +452,33 @@ impl Draw<'_> {
         let latency = rng.between(Between { low: Nanos::from_millis(low), high: Nanos::from_millis(high) });
         let jitter = rng.below(3);
         let loss = (rng.below(if mild { 20 } else { 100 }) as f64) / 1000.0;
-        let bandwidth = pick(rng, &[256, 1024, 4096]);
+        let bandwidth_kib = pick(rng, &[256, 1024, 4096]);
         let narrow = !mild && rng.below(3) == 0;
         let (tail, slow_start) = (rng.below(3) == 0, rng.below(3) == 0);
-        let direction = pick(rng, &["both", "both", "forth", "back"]);
-        let low = format_duration(Nanos(latency.0 / [1, 2, 20][jitter as usize]));
-        let latency = format!("{low}..{}", format_duration(latency));
+        let direction = pick(rng, &DIRECTIONS);
+
+        let ms = DurationRange::millis;
+        let shortest = Nanos(latency.0 / [1, 2, 20][jitter as usize]);
+        let settings = LinkSettings {
+            latency: Some(ms(shortest.as_millis(), latency.as_millis())),
+            loss: Some(loss),
+            bandwidth: narrow.then_some(bandwidth_kib * 1024),
+            tail: tail.then_some((0.02, if mild { ms(20, 150) } else { ms(200, 2_000) })),
+            connect: slow_start.then_some(if mild { ms(10, 100) } else { ms(100, 2_000) }),
+            idle_timeout: None,
+        };
+
         let candidate = |(a, b): (Vec<String>, Vec<String>)| {
-            let mut link =
-                json!({ "from": a, "to": b, "direction": direction, "latency": latency, "loss": loss });
-            if narrow {
-                link["bandwidth"] = json!(format!("{bandwidth}KiB/s"));
-            }
-            if tail {
-                link["tail"] =
-                    json!({ "share": 0.02, "latency": if mild { "20ms..150ms" } else { "200ms..2s" } });
-            }
-            if slow_start {
-                link["connect"] = json!(if mild { "10ms..100ms" } else { "100ms..2s" });
-            }
+            let links = Links { sides: [Hosts::list(&a), Hosts::list(&b)], direction };
             let separated = if mild { SortedSet::new() } else { self.separated_pairs(&a, &b) };
             Candidate {
-                inject: vec![json!({ "link": link })],
-                recovery: Recovery {
-                    steps: vec![
-                        json!({ "link": { "from": a, "to": b, "direction": direction, "default": true } }),
-                    ],
-                    ..Recovery::default()
-                },
                 impact: FaultImpact {
                     separated,
                     duration: fault_duration.0 + 3_000_000_000,
                     ..FaultImpact::default()
                 },
-                duration: fault_duration,
                 keys: keys::links(&a, &b),
-                ..Candidate::default()
+                ..Candidate::of(&Fault::Link(links, settings.clone()), fault_duration)
             }
         };
         self.sides(rng).into_iter().map(candidate).collect()
@@ -464,41 +488,34 @@ impl Draw<'_> {
     /// files of one partition. A node halts if its only log directory fails; a node that lost one of several
     /// needs a restart to get it back.
     fn disks(&self, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
-        let faults =
-            ["full", "slow", "slow", "read_error", "write_error", "sync_error", "lying_sync", "offline"];
-        let first = rng.below(u64::MAX) as usize % faults.len();
-        let stall = pick(rng, &["5ms..50ms", "100ms..1s", "2s..6s"]);
+        use DiskFaultKind::*;
+        let first = rng.below(u64::MAX) as usize;
+        let (low_ms, high_ms) = pick(rng, &[(5, 50), (100, 1_000), (2_000, 6_000)]);
         let (part, which) = (rng.below(4), rng.below(u64::MAX) as usize);
+
+        let slow = Slow(Between { low: Nanos::from_millis(low_ms), high: Nanos::from_millis(high_ms) });
+        let kinds = [Full, slow, slow, ReadError, WriteError, SyncError, LyingSync, Offline];
+        let (last_kinds, first_kinds) = kinds.split_at(first % kinds.len());
+
         let mut all = Vec::new();
-        for fault in faults[first..].iter().chain(&faults[..first]) {
-            let begin = |name: &str| {
-                let mut disk = json!({ "node": name, "fault": fault });
-                if *fault == "slow" {
-                    disk["stall"] = json!(stall);
-                }
+        for &kind in first_kinds.iter().chain(last_kinds) {
+            for name in self.running(&self.nodes()) {
+                let mut disk = FaultyDisk::whole(&name, kind);
                 match part {
-                    0 => self.one_dir(name, which).into_iter().for_each(|dir| disk["dir"] = json!(dir)),
-                    1 => {
-                        self.one_partition(name, which).into_iter().for_each(|p| disk["partition"] = json!(p))
-                    }
+                    0 => disk.dir = self.one_dir(&name, which),
+                    1 => disk.partition = self.one_partition(&name, which),
                     _ => {}
                 }
-                json!({ "disk": disk })
-            };
-            let mut candidates = self.processes(self.nodes(), duration, begin);
-            for candidate in &mut candidates {
-                let [name] = candidate.recovery.recover.as_slice() else { continue };
-                let name = name.clone();
-                candidate.keys.push(keys::disk(&name));
-                candidate.recovery.steps = vec![json!({ "disk": { "node": name, "fault": "none" } })];
-                if matches!(*fault, "slow" | "lying_sync") {
+
+                let mut candidate = self.on_disk(&name, disk, duration);
+                if matches!(kind, Slow(_) | LyingSync) {
                     let rest: Vec<String> = self.nodes().into_iter().filter(|n| *n != name).collect();
                     candidate.impact.separated = self.separated_pairs(std::slice::from_ref(&name), &rest);
                 } else if self.log_dirs(&name).len() > 1 {
                     candidate.recovery.down = vec![name];
                 }
+                all.push(candidate);
             }
-            all.extend(candidates);
         }
         all
     }
@@ -526,32 +543,19 @@ impl Draw<'_> {
     }
 
     fn clocks(&self, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
-        let size = pick(rng, &["50ms", "1s", "1m", "30m", "1h"]);
+        let size = Duration::from_millis(pick(rng, &[50, 1_000, 60_000, 1_800_000, 3_600_000]));
         let back = rng.below(2) == 0;
         let ppm = rng.below(2_001) as i64 - 1_000;
         let drifts = rng.below(3) == 0;
-        let candidate = |name: String| {
-            let (apply, revert) = match (drifts, back) {
-                (true, _) => (
-                    json!({ "clock": { "node": name, "drift_ppm": ppm } }),
-                    json!({ "clock": { "node": name, "default": true } }),
-                ),
-                (false, back) => {
-                    let step = format!("{}{size}", if back { "-" } else { "" });
-                    (
-                        json!({ "clock": { "node": name, "step": step } }),
-                        json!({ "clock": { "node": name, "default": true } }),
-                    )
-                }
-            };
-            Candidate {
-                inject: vec![apply],
-                recovery: Recovery { steps: vec![revert], ..Recovery::default() },
-                impact: FaultImpact::default(),
-                duration,
-                keys: vec![keys::clock(&name)],
-                ..Candidate::default()
-            }
+        let skew = match (drifts, back) {
+            (true, _) => Skew::DriftPpm(ppm),
+            (false, true) => Skew::Behind(size),
+            (false, false) => Skew::Ahead(size),
+        };
+
+        let candidate = |name: String| Candidate {
+            keys: vec![keys::clock(&name)],
+            ..Candidate::of(&Fault::Clock(name.into(), skew), duration)
         };
         let mut targets = self.nodes();
         targets.extend(self.clients());

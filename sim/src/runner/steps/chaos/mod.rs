@@ -23,8 +23,9 @@ pub mod schedule;
 
 use account::withheld::KeepRule;
 use account::{StepReport, Tone};
-use scenario::{BOOTSTRAP_SERVERS, Chaos, ChaosKind, ClusterId, Keep, Step, Verb, parse_step};
-use serde_json::{Value, json};
+use scenario::fault::{Action, Fault, FaultKind, GeneratedStep, Hosts};
+use scenario::{BOOTSTRAP_SERVERS, Chaos, ClusterId, Keep, Step, Verb, parse_step};
+use serde_json::Value;
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcState, SimTime, Simulation, World};
@@ -77,7 +78,7 @@ struct ActiveFault {
 struct FollowUp {
     next_attempt: SimTime,
     cluster: ClusterId,
-    kind: ChaosKind,
+    kind: FaultKind,
     candidate: Candidate,
     /// The rule that forbade the last attempt.
     withheld_by: Option<KeepRule>,
@@ -106,11 +107,6 @@ struct Nemesis<'a> {
     monitors: Vec<MinIsrMonitor>,
     /// Names of the disk snapshots and of the intercepts so far.
     defined: SortedSet<String>,
-}
-
-/// Returns true if a step may destroy data on a disk.
-fn may_lose_data(step: &Value) -> bool {
-    ["power_off", "wipe", "restore"].into_iter().any(|verb| step.get(verb).is_some())
 }
 
 /// Executes a `chaos` step.
@@ -180,10 +176,10 @@ fn limited_to_kafka(runner: &mut ScenarioRunner, chaos: &Chaos) -> Result<Chaos,
     // A run on Kafka has time for few faults, so none is spent on voters that cannot change.
     let is_dynamic = runner.scenario.clusters().any(|cluster| cluster.config.contains_key(BOOTSTRAP_SERVERS));
     if !is_dynamic && faults.len() > 1 {
-        faults.retain(|(kind, _)| *kind != ChaosKind::Voters);
+        faults.retain(|(kind, _)| *kind != FaultKind::Voters);
     }
 
-    let names: Vec<&str> = lacking.iter().map(|(kind, _)| kind.word()).collect();
+    let names: Vec<&str> = lacking.iter().map(|(kind, _)| kind.name()).collect();
     let warning =
         format!("chaos left out the faults that Apache Kafka's nodes do not support: {}", names.join(", "));
     if !names.is_empty() && !runner.step_warnings.contains(&warning) {
@@ -313,7 +309,7 @@ impl Nemesis<'_> {
             rule.is_none()
         });
         if let Some(rule) = withheld_by {
-            runner.withheld_faults.add(rule, slot.kind.word(), 1);
+            runner.withheld_faults.add(rule, slot.kind.name(), 1);
         }
 
         match chosen {
@@ -333,16 +329,17 @@ impl Nemesis<'_> {
     /// Returns true if a fault conflicts with no other fault, so that only `keep` can forbid it.
     fn is_possible(&self, candidate: &Candidate, world: &World) -> bool {
         // Powering off a disk that has faked an fsync destroys data that no guarantee covers.
-        let faked_sync = |step: &Value| {
-            let host = step["power_off"].as_str().and_then(|name| world.host(name));
-            host.is_some_and(|host| world.has_faked_sync(host))
+        let faked_sync = |step: &GeneratedStep| {
+            let Action::PowerOff(Hosts::Named(name), _) = &step.action else { return false };
+            world.host(name).is_some_and(|host| world.has_faked_sync(host))
         };
         self.is_free(&candidate.keys) && !candidate.inject.iter().any(faked_sync)
     }
 
     /// Returns the first rule of `keep` that a fault would break.
     fn forbidding_rule(&self, candidate: &Candidate, health: &ClusterHealth) -> Option<KeepRule> {
-        let needs_copies = self.keeps_data() && candidate.inject.iter().any(may_lose_data);
+        let needs_copies =
+            self.keeps_data() && candidate.inject.iter().any(|step| step.action.may_lose_data());
         match health.broken_by(&self.chaos.keep, &candidate.impact) {
             None if needs_copies => health.broken_by_loss_of(&candidate.impact.down),
             rule => rule,
@@ -386,12 +383,12 @@ impl Nemesis<'_> {
         &mut self,
         runner: &mut ScenarioRunner,
         sim: &mut Simulation,
-        kind: ChaosKind,
+        kind: FaultKind,
         candidate: Candidate,
     ) -> Result<(), RunFailure> {
         let cluster = runner.selected();
-        for json in candidate.inject {
-            self.execute(runner, sim, json).await?;
+        for step in candidate.inject {
+            self.execute(runner, sim, step).await?;
         }
         let now = sim.world().now();
         for (after, candidate) in candidate.follow_ups {
@@ -442,25 +439,25 @@ impl Nemesis<'_> {
         }
         self.rolling.remove(0);
         let candidate = Candidate {
-            inject: vec![json!({ "stop": name, "wait": false })],
+            inject: Fault::Stop { processes: Hosts::from(&name), waits: false }.steps(),
             recovery: Recovery { recover: vec![name], ..Recovery::default() },
             impact,
             duration: RETRY_INTERVAL,
             keys,
             ..Candidate::default()
         };
-        self.inject(runner, sim, ChaosKind::Admin, candidate).await
+        self.inject(runner, sim, FaultKind::Admin, candidate).await
     }
 
     /// Counts the faults that `keep` has postponed until the end of the step as withheld.
     fn count_postponed_faults(&self, runner: &mut ScenarioRunner) {
         for follow_up in &self.follow_ups {
             if let Some(rule) = follow_up.withheld_by {
-                runner.withheld_faults.add(rule, follow_up.kind.word(), 1);
+                runner.withheld_faults.add(rule, follow_up.kind.name(), 1);
             }
         }
         if let Some(rule) = self.restart_withheld_by {
-            runner.withheld_faults.add(rule, ChaosKind::Admin.word(), 1);
+            runner.withheld_faults.add(rule, FaultKind::Admin.name(), 1);
         }
     }
 
@@ -468,12 +465,20 @@ impl Nemesis<'_> {
         &mut self,
         runner: &mut ScenarioRunner,
         sim: &mut Simulation,
-        mut json: Value,
+        step: impl Into<GeneratedStep>,
     ) -> Result<(), RunFailure> {
         // Mark the step, so that it grants no exemption when it is replayed as a fixed step either.
-        if may_lose_data(&json) && self.keeps_data() {
-            json["covered"] = json!(true);
-        }
+        let step = if self.keeps_data() { step.into().covered() } else { step.into() };
+        self.execute_json(runner, sim, step.to_json()).await
+    }
+
+    /// Executes a step in the form that the schedule has.
+    async fn execute_json(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
+        json: Value,
+    ) -> Result<(), RunFailure> {
         let step = parse_step(&runner.scenario, self.step.index, &json, &self.defined);
         let step = step.unwrap_or_else(|e| panic!("{json}: {e}"));
         match &step.verb {
@@ -501,11 +506,11 @@ impl Nemesis<'_> {
         for name in fault.recovery.down {
             let is_alive = |p| !matches!(sim.world().state(p), ProcState::Down | ProcState::Halted);
             if sim.world().proc(&name).is_some_and(is_alive) {
-                self.execute(runner, sim, json!({ "kill": name })).await?;
+                self.execute(runner, sim, Action::Kill(name.into())).await?;
             }
         }
-        for json in fault.recovery.steps {
-            self.execute(runner, sim, json).await?;
+        for step in fault.recovery.steps {
+            self.execute(runner, sim, step).await?;
         }
         for name in fault.recovery.recover {
             self.recover(runner, sim, &name).await?;
@@ -524,11 +529,13 @@ impl Nemesis<'_> {
         let Some(proc) = sim.world().proc(name) else { return Ok(()) };
         match sim.world().state(proc) {
             ProcState::Running | ProcState::Starting => Ok(()),
-            ProcState::Paused => self.execute(runner, sim, json!({ "resume": name })).await,
-            ProcState::Down | ProcState::Halted => self.execute(runner, sim, json!({ "start": name })).await,
+            ProcState::Paused => self.execute(runner, sim, Action::Resume(name.into())).await,
+            ProcState::Down | ProcState::Halted => {
+                self.execute(runner, sim, Action::Start(name.into())).await
+            }
             ProcState::Stopping => {
-                self.execute(runner, sim, json!({ "kill": name })).await?;
-                self.execute(runner, sim, json!({ "start": name })).await
+                self.execute(runner, sim, Action::Kill(name.into())).await?;
+                self.execute(runner, sim, Action::Start(name.into())).await
             }
         }
     }

@@ -9,7 +9,8 @@
 //!   few kinds of faults find bugs that runs with all of them miss (Groce et al., "Swarm Testing", ISSTA
 //!   2012).
 
-use scenario::{Chaos, ChaosKind};
+use scenario::Chaos;
+use scenario::fault::FaultKind;
 use wire::sans_io::Nanos;
 use world::rng::{SimRng, derive};
 
@@ -22,7 +23,7 @@ pub struct Slot {
     pub number: u32,
     /// Time since the start of the chaos step.
     pub at: Nanos,
-    pub kind: ChaosKind,
+    pub kind: FaultKind,
 }
 
 /// The part of a chaos step that is drawn in advance.
@@ -39,9 +40,9 @@ impl Plan {
     /// Draws the plan for the `ordinal`-th chaos step of a run.
     pub fn new(seed: u64, ordinal: u32, chaos: &Chaos) -> Plan {
         let mut plan = Plan { seed, ordinal, slots: Vec::new() };
-        let mut kinds: Vec<(ChaosKind, u64, SimRng)> = Vec::new();
+        let mut kinds: Vec<(FaultKind, u64, SimRng)> = Vec::new();
         for (kind, weight) in plan.weights(chaos) {
-            kinds.push((kind, weight, plan.stream(&format!("{}/which", kind.word()))));
+            kinds.push((kind, weight, plan.stream(&format!("{}/which", kind.name()))));
         }
         // On average, one slot in `sparsity` is used.
         let sparsity = if chaos.swarm { 1 + plan.stream("swarm/rate").below(3) } else { 1 };
@@ -62,14 +63,14 @@ impl Plan {
     }
 
     /// Returns the fault kinds with their weights for this seed.
-    fn weights(&self, chaos: &Chaos) -> Vec<(ChaosKind, u64)> {
+    fn weights(&self, chaos: &Chaos) -> Vec<(FaultKind, u64)> {
         let given = chaos.faults.iter().map(|(kind, weight)| (*kind, u64::from(*weight)));
         if !chaos.swarm {
             return given.collect();
         }
-        let mut drawn: Vec<(u64, ChaosKind, u64)> = Vec::new();
+        let mut drawn: Vec<(u64, FaultKind, u64)> = Vec::new();
         for (kind, weight) in given {
-            let mut rng = self.stream(&format!("{}/swarm", kind.word()));
+            let mut rng = self.stream(&format!("{}/swarm", kind.name()));
             let (rank, factor) = (rng.below(1 << 32), 1 << rng.below(3));
             drawn.push((rank, kind, weight * factor));
         }
@@ -77,7 +78,10 @@ impl Plan {
         match included.is_empty() {
             false => included.into_iter().map(|(_, kind, weight)| (*kind, *weight)).collect(),
             // Keep at least one kind.
-            true => drawn.iter().min().map(|(_, kind, weight)| (*kind, *weight)).into_iter().collect(),
+            true => {
+                let first = drawn.iter().min_by_key(|(rank, ..)| *rank);
+                first.map(|(_, kind, weight)| (*kind, *weight)).into_iter().collect()
+            }
         }
     }
 
@@ -87,14 +91,14 @@ impl Plan {
 
     /// Returns the stream from which the fault of `slot` draws its parameters.
     pub fn rng(&self, slot: &Slot) -> SimRng {
-        self.stream(&format!("{}/{}", slot.kind.word(), slot.number))
+        self.stream(&format!("{}/{}", slot.kind.name(), slot.number))
     }
 
     /// Returns the targets in the order in which the fault of `slot` tries them. Each has its own draw, so
     /// adding or removing a target does not reorder the others.
     pub fn order<T: Ord + Clone + AsRef<str>>(&self, slot: &Slot, targets: &[T]) -> Vec<T> {
         let rank = |target: &T| {
-            let purpose = format!("{}/{}/{}", slot.kind.word(), slot.number, target.as_ref());
+            let purpose = format!("{}/{}/{}", slot.kind.name(), slot.number, target.as_ref());
             self.stream(&purpose).below(u64::MAX)
         };
         let mut all: Vec<(u64, T)> = targets.iter().map(|t| (rank(t), t.clone())).collect();
@@ -103,14 +107,14 @@ impl Plan {
     }
 }
 
-/// Picks the kind with the lowest draw relative to its weight. Every kind draws, regardless of which one
-/// wins.
-fn pick_kind(kinds: &mut [(ChaosKind, u64, SimRng)]) -> ChaosKind {
+/// Picks the kind with the lowest draw relative to its weight, and the first among equals. Every kind draws,
+/// regardless of which one wins.
+fn pick_kind(kinds: &mut [(FaultKind, u64, SimRng)]) -> FaultKind {
     let scores = kinds.iter_mut().map(|(kind, weight, rng)| {
         let draw = u128::from(minus_log2(rng.below(u64::MAX)));
         ((draw << 32) / u128::from(*weight), *kind)
     });
-    scores.min().expect("a chaos step has at least one fault kind").1
+    scores.min_by_key(|(score, _)| *score).expect("a chaos step has at least one fault kind").1
 }
 
 /// Returns −log₂(`n` / 2⁶⁴) with 32 fractional bits, which is exponentially distributed if `n` is uniform.
@@ -137,7 +141,7 @@ mod tests {
 
     use super::*;
 
-    fn chaos(faults: &[(ChaosKind, u32)], swarm: bool) -> Chaos {
+    fn chaos(faults: &[(FaultKind, u32)], swarm: bool) -> Chaos {
         Chaos {
             span: Duration(3_600_000_000_000),
             every: DurationRange { low: Duration(2_000_000_000), high: Duration(10_000_000_000) },
@@ -158,8 +162,8 @@ mod tests {
 
     #[test]
     fn kinds_are_picked_in_proportion_to_their_weights() {
-        let plan = Plan::new(7, 0, &chaos(&[(ChaosKind::Kill, 3), (ChaosKind::Cut, 1)], false));
-        let kills = plan.slots.iter().filter(|s| s.kind == ChaosKind::Kill).count();
+        let plan = Plan::new(7, 0, &chaos(&[(FaultKind::Kill, 3), (FaultKind::Cut, 1)], false));
+        let kills = plan.slots.iter().filter(|s| s.kind == FaultKind::Kill).count();
         let share = kills as f64 / plan.slots.len() as f64;
         assert!(plan.slots.len() > 500 && (0.7..0.8).contains(&share), "{share} of {}", plan.slots.len());
         assert!(plan.slots.windows(2).all(|w| (2..=10).contains(&((w[1].at.0 - w[0].at.0) / 1_000_000_000))));
@@ -168,15 +172,15 @@ mod tests {
     /// Removing a kind leaves the slots of the other kinds, and their draws, unchanged.
     #[test]
     fn removing_a_kind_keeps_the_slots_of_the_others() {
-        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.iter().copied().map(|kind| (kind, 2)).collect();
+        let all: Vec<(FaultKind, u32)> = FaultKind::IN_CHAOS.iter().copied().map(|kind| (kind, 2)).collect();
         for swarm in [false, true] {
             for seed in 0..3 {
                 let whole = Plan::new(seed, 0, &chaos(&all, swarm));
-                for &out in ChaosKind::ALL {
+                for &out in FaultKind::IN_CHAOS {
                     let rest: Vec<_> = all.iter().copied().filter(|(kind, _)| *kind != out).collect();
                     let less = Plan::new(seed, 0, &chaos(&rest, swarm));
                     for slot in whole.slots.iter().filter(|slot| slot.kind != out).step_by(7) {
-                        assert!(less.slots.contains(slot), "without {}: {slot:?}", out.word());
+                        assert!(less.slots.contains(slot), "without {}: {slot:?}", out.name());
                         let mut draws = [&whole, &less].map(|plan| plan.rng(slot));
                         let draws = draws.each_mut().map(|c| [c.below(1000), c.below(1000)]);
                         assert_eq!(draws[0], draws[1]);
@@ -190,7 +194,7 @@ mod tests {
 
     #[test]
     fn removing_a_target_keeps_the_order_of_the_others() {
-        let plan = Plan::new(7, 0, &chaos(&[(ChaosKind::Kill, 1)], false));
+        let plan = Plan::new(7, 0, &chaos(&[(FaultKind::Kill, 1)], false));
         let names = ["broker-1", "broker-2", "broker-3", "broker-4"];
         let mut firsts = wire::sorted::SortedSet::new();
         for slot in &plan.slots[..50] {
@@ -204,7 +208,7 @@ mod tests {
 
     #[test]
     fn seeds_of_a_swarm_differ_in_kinds_and_rates() {
-        let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.iter().copied().map(|kind| (kind, 1)).collect();
+        let all: Vec<(FaultKind, u32)> = FaultKind::IN_CHAOS.iter().copied().map(|kind| (kind, 1)).collect();
         let (mut subsets, mut rates) = (wire::sorted::SortedSet::new(), Vec::new());
         for seed in 0..50 {
             let plan = Plan::new(seed, 0, &chaos(&all, true));

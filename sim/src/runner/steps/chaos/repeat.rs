@@ -35,7 +35,7 @@ impl Nemesis<'_> {
             let result = match recovered_process(&step) {
                 // The process may take longer to stop than it did, or may not have halted at all.
                 Some(name) => self.recover(runner, sim, name).await,
-                None => self.execute(runner, sim, step).await,
+                None => self.execute_json(runner, sim, step).await,
             };
             match result {
                 // Its process is in another state now. The report counts such a fault as not applied.

@@ -1,15 +1,15 @@
 //! Generates the faults on single requests: one optional `intercept` for one client process or node, and its `release`.
 
 use broker_core::raft::METADATA_TOPIC;
-use scenario::{ChaosKind, ClientKind, NodeDef};
-use serde_json::{Value, json};
+use scenario::fault::{AfterDrop, Fault, FaultKind, InterceptRule, Party, RequestAction, Times, When};
+use scenario::{ClientKind, Duration, NodeDef};
 use wire::sans_io::Nanos;
 use wire::{ApiKey, ErrorCode};
 use world::Between;
 use world::intercept::{Api, NodeRole};
 use world::rng::SimRng;
 
-use super::draw::{Candidate, Draw, Recovery};
+use super::draw::{Candidate, Draw};
 use super::keep::FaultImpact;
 use super::keys;
 
@@ -114,21 +114,15 @@ pub(super) fn candidates(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) -> 
     let candidate = |process: String| {
         let choices = apis_of(&clients.iter().find(|client| client.processes().contains(&process))?.kind);
         let apis = choices.get(numbers.apis % choices.len().max(1))?;
-        let mut intercept = intercept(draw.slot.kind, apis, &numbers);
-        intercept["from"] = json!(process);
-        intercept["optional"] = json!(true);
-        let kills = draw.slot.kind == ChaosKind::RequestKill;
-        Some(Candidate {
-            inject: vec![json!({ "intercept": intercept, "as": name })],
-            keys: vec![if kills { keys::process(&process) } else { name.clone() }],
-            recovery: Recovery {
-                steps: vec![json!({ "release": name })],
-                recover: if kills { vec![process] } else { Vec::new() },
-                ..Recovery::default()
-            },
-            duration,
-            ..Candidate::default()
-        })
+        let rule = intercept(draw.slot.kind, apis, &process, &numbers);
+        let mut candidate = Candidate::of(&Fault::Intercept { name: name.clone(), rule }, duration);
+        if draw.slot.kind == FaultKind::RequestKill {
+            candidate.keys.push(keys::process(&process));
+            candidate.recovery.recover.push(process);
+        } else {
+            candidate.keys.push(name.clone());
+        }
+        Some(candidate)
     };
     let running = draw.plan.order(draw.slot, &processes).into_iter().filter(|name| draw.is_running(name));
     running.filter_map(candidate).collect()
@@ -144,27 +138,20 @@ pub(super) fn between_nodes(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) 
     let name = format!("chaos-{}-{}", draw.runner.chaos_count, draw.slot.number);
 
     let candidate = |sender: String| {
-        let mut intercept = intercept(draw.slot.kind, &api_keys, &numbers);
-        intercept["from"] = json!(sender);
-        intercept["optional"] = json!(true);
-        if apis[0] == Api::MetadataFetch {
-            intercept["topic"] = json!(METADATA_TOPIC);
-        }
+        let mut rule = intercept(draw.slot.kind, &api_keys, &sender, &numbers);
+        rule.topic = (apis[0] == Api::MetadataFetch).then(|| METADATA_TOPIC.to_owned());
 
         let mut receivers = nodes_with(draw, receiver_role);
         receivers.retain(|receiver| *receiver != sender);
         let senders = [sender];
         (!receivers.is_empty()).then(|| Candidate {
-            inject: vec![json!({ "intercept": intercept, "as": name })],
             keys: keys::links(&senders, &receivers),
-            recovery: Recovery { steps: vec![json!({ "release": name })], ..Recovery::default() },
             impact: FaultImpact {
                 separated: draw.separated_pairs(&senders, &receivers),
                 duration: duration.0 + NODE_BACKOFF.0,
                 ..FaultImpact::default()
             },
-            duration,
-            ..Candidate::default()
+            ..Candidate::of(&Fault::Intercept { name: name.clone(), rule }, duration)
         })
     };
     let senders = draw.plan.order(draw.slot, &nodes_with(draw, sender_role));
@@ -180,29 +167,34 @@ fn nodes_with(draw: &Draw<'_>, role: NodeRole) -> Vec<String> {
     draw.runner.scenario.cluster.nodes.iter().filter(has_role).map(|node| node.name.clone()).collect()
 }
 
-fn intercept(kind: ChaosKind, apis: &[ApiKey], numbers: &Numbers) -> Value {
+fn intercept(kind: FaultKind, apis: &[ApiKey], sender: &str, numbers: &Numbers) -> InterceptRule {
     let Numbers { variant, skip, times, delay, .. } = *numbers;
-    let names: Vec<&str> = apis.iter().map(|api| api.name()).collect();
+    let rule = |apis: &[ApiKey], action| {
+        let names = apis.iter().map(|api| api.name()).collect();
+        InterceptRule { skip, times: Times::Count(times), ..InterceptRule::next_of(names, sender, action) }
+    };
+
     let is_late = variant % 2 == 1;
     match kind {
-        ChaosKind::RequestDrop | ChaosKind::NodeRequestDrop => {
-            let action = if is_late { "drop_response" } else { "drop_request" };
-            json!({ "api": names, "skip": skip, "times": times, "do": action, "close": variant / 2 % 4 > 0 })
+        FaultKind::RequestDrop | FaultKind::NodeRequestDrop => {
+            let action = if is_late { RequestAction::DropResponse } else { RequestAction::DropRequest };
+            let after_drop = if variant / 2 % 4 > 0 { AfterDrop::Close } else { AfterDrop::Silence };
+            InterceptRule { after_drop, ..rule(apis, action) }
         }
-        ChaosKind::RequestDelay | ChaosKind::NodeRequestDelay => {
-            let action = if is_late { "delay_response" } else { "delay" };
-            json!({ "api": names, "skip": skip, "times": times, "do": { action: format!("{}ms", delay.as_millis()) } })
+        FaultKind::RequestDelay | FaultKind::NodeRequestDelay => {
+            let action = if is_late { RequestAction::DelayResponse } else { RequestAction::Delay };
+            rule(apis, action(Duration::from_millis(delay.as_millis())))
         }
-        ChaosKind::RequestKill => {
-            let when = if is_late { "after" } else { "before" };
-            json!({ "api": names, "skip": skip, "do": { "kill": "sender", "when": when } })
+        FaultKind::RequestKill => {
+            let when = if is_late { When::After } else { When::Before };
+            InterceptRule { times: Times::Count(1), ..rule(apis, RequestAction::Kill(Party::Sender, when)) }
         }
         _ => {
             let api = apis[variant % apis.len()];
             let errors = transient_errors(api);
             let error = errors[variant / apis.len() % errors.len()];
             assert!(world::intercept::can_return(api, error), "chaos draws only errors of the API");
-            json!({ "api": api.name(), "skip": skip, "times": times, "do": { "error": error.name() } })
+            rule(&[api], RequestAction::Error(vec![error]))
         }
     }
 }

@@ -66,6 +66,7 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
         let mut now = 0;
         let mut wait = |until: u64, all: &mut Vec<Value>| {
             if until > now {
+                // `Action::Wait` would round the time, and so change the run.
                 all.push(json!({ "wait": format!("{}ns", until - now) }));
                 now = until;
             }
