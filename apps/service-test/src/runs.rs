@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 use account::scope::Unapplied;
 use account::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use checkers::{Detail, ProgramDiagnosis};
+use scenario::fault::Until;
 use scenario::program::ProgramHost;
 use scenario::secrets::Secrets;
 use scenario::{LoadError, Scenario, ScenarioFile};
@@ -21,9 +22,9 @@ use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
 use wire::sans_io::Nanos;
 use world::ObservedNodes;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::planner::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::setup::Setup;
 use crate::setup::targets::calls_at;
@@ -129,11 +130,11 @@ impl Run {
         &self.starts
     }
 
-    pub fn has(&self, kind: FaultKind) -> bool {
+    pub fn has(&self, kind: ServiceFaultKind) -> bool {
         self.kinds().any(|own| own == kind)
     }
 
-    pub fn kinds(&self) -> impl Iterator<Item = FaultKind> {
+    pub fn kinds(&self) -> impl Iterator<Item = ServiceFaultKind> {
         self.episodes.iter().flat_map(Episode::kinds)
     }
 
@@ -263,7 +264,7 @@ impl Run {
         outcomes
     }
 
-    pub fn fired_faults(&self) -> Vec<Fault> {
+    pub fn fired_faults(&self) -> Vec<ServiceFault> {
         let faults = self.episodes.iter().flat_map(|episode| &episode.faults);
         let fired = self.episode_outcomes().into_iter().flat_map(|outcome| outcome.fired);
         faults.zip(fired).filter(|(_, has_fired)| *has_fired).map(|(fault, _)| fault.clone()).collect()
@@ -295,7 +296,8 @@ impl Run {
         let steps =
             self.setup.opening_steps(&self.episodes).into_iter().chain(faults).zip(&self.result.report.steps);
         // The wait for the end of a long outage needs no input.
-        let waits = steps.filter(|(step, _)| step.get("expect").is_some_and(|it| it.get("reacts").is_none()));
+        let needs_input = |until: &Until| !matches!(until, Until::Reacts { .. } | Until::NoExit { .. });
+        let waits = steps.filter(|(step, _)| step.action.condition().is_some_and(needs_input));
         waits.map(|(_, report)| report.at_seconds).fold(0.0, f64::max)
     }
 }

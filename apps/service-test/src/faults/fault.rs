@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::FaultKind;
+use super::ServiceFaultKind;
 use super::outcome::Outcome;
 use super::point::Point;
 use super::target::Target;
@@ -12,10 +12,11 @@ pub const TIMEOUT_SECONDS: u32 = 30;
 /// The longest fault. It outlasts most loops of retries, and the 5 minutes of `max.poll.interval.ms`.
 pub const LONG_OUTAGE_SECONDS: f64 = 360.0;
 
+/// A row of the table, aimed at a target of the service. `script` writes it as the steps of a scenario.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Fault {
+pub struct ServiceFault {
     /// The name by which users select it.
-    pub kind: FaultKind,
+    pub kind: ServiceFaultKind,
     pub target: Target,
     pub outcome: Outcome,
     pub extent: Extent,
@@ -55,10 +56,10 @@ pub enum Ending {
     DeferredKill,
 }
 
-impl Fault {
+impl ServiceFault {
     /// Returns a fault of the search, which hits the next request once.
-    pub fn at(point: Point, outcome: Outcome) -> Fault {
-        Fault {
+    pub fn at(point: Point, outcome: Outcome) -> ServiceFault {
+        ServiceFault {
             kind: point.kind_of(outcome),
             target: Target::Point(point),
             outcome,
@@ -70,7 +71,7 @@ impl Fault {
         }
     }
 
-    pub fn kind(&self) -> FaultKind {
+    pub fn kind(&self) -> ServiceFaultKind {
         self.kind
     }
 
@@ -107,12 +108,12 @@ impl Fault {
 
     /// Returns true if it does not wait until the program works.
     pub fn begins_at_start(&self) -> bool {
-        self.kind == FaultKind::KillAtStart || self.outcome == Outcome::LateJoin
+        self.kind == ServiceFaultKind::KillAtStart || self.outcome == Outcome::LateJoin
     }
 
     /// Returns the other kinds that show the same mistakes. A team that skips or accepts one of them means this too.
-    pub fn resembles(&self) -> &'static [FaultKind] {
-        use FaultKind::*;
+    pub fn resembles(&self) -> &'static [ServiceFaultKind] {
+        use ServiceFaultKind::*;
         match (self.kind, &self.target) {
             (LongOutage, Target::Writes(_)) => &[KillInOutage, RejectedWrite, Disconnect],
             (Rebalance, Target::Writes(_)) => &[KillInOutage],

@@ -10,13 +10,13 @@ pub mod target;
 
 use strum::{EnumMessage, VariantArray};
 
-/// The longest time without input in [`FaultKind::IdleInput`].
+/// The longest time without input in [`ServiceFaultKind::IdleInput`].
 pub const MAX_IDLE_SECONDS: u32 = 20;
 
 /// A name that selects rows of the table.
 ///
 /// The first seeds take the named kinds in this order, so those that find the most bugs come first.
-/// The search aims the others, from [`FaultKind::KillAtWrite`] on, at the points of the program.
+/// The search aims the others, from [`ServiceFaultKind::KillAtWrite`] on, at the points of the program.
 #[derive(
     Clone,
     Copy,
@@ -31,7 +31,7 @@ pub const MAX_IDLE_SECONDS: u32 = 20;
     VariantArray,
 )]
 #[strum(serialize_all = "kebab-case")]
-pub enum FaultKind {
+pub enum ServiceFaultKind {
     /// A dependency is killed, and stays down for 6 s
     DependencyKill,
     /// The program is killed after its database has applied a commit
@@ -134,9 +134,9 @@ pub enum FaultKind {
     BrokerDown,
 }
 
-impl FaultKind {
-    pub fn all() -> impl Iterator<Item = FaultKind> {
-        FaultKind::VARIANTS.iter().copied()
+impl ServiceFaultKind {
+    pub fn all() -> impl Iterator<Item = ServiceFaultKind> {
+        ServiceFaultKind::VARIANTS.iter().copied()
     }
 
     pub fn name(self) -> &'static str {
@@ -150,13 +150,13 @@ impl FaultKind {
 
     /// Returns true if the gate has the kind, and false if the search aims it at points.
     pub fn is_named(self) -> bool {
-        self < FaultKind::KillAtWrite
+        self < ServiceFaultKind::KillAtWrite
     }
 
     /// Returns true if the program can retry every request that fails within the usual timeouts, so that it has no reason
     /// to exit.
     pub fn is_retriable(self) -> bool {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         let is_rejection = matches!(self, RejectedWrite | RejectedRequest | FailedCommit);
         // Unlike Kafka, a database does not deduplicate a retried commit.
         let is_in_doubt = matches!(self, LostDbAck | DbKillInCommit);
@@ -176,14 +176,14 @@ impl FaultKind {
 
     /// Returns true if the program is killed, after which its group waits until its session has timed out.
     pub fn kills_program(self) -> bool {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         let in_kafka =
             matches!(self, KillInOutage | KillAfterCommit | KillBeforeCommit | KillAtStart | KillAtRequest);
         in_kafka || matches!(self, KillAfterDbCommit | KillBeforeDbCommit | KillInDbOutage | KillAtWrite)
     }
 
     pub fn stops_broker(self) -> bool {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         matches!(
             self,
             LeaderLoss | BrokerKill | RollingRestart | LeaderChange | BrokerKillAtRequest | BrokerDown
@@ -191,8 +191,8 @@ impl FaultKind {
     }
 
     /// Returns the kinds whose effect this one can also have. `--skip` of any of them also disables this one.
-    pub fn overlaps(self) -> &'static [FaultKind] {
-        use FaultKind::*;
+    pub fn overlaps(self) -> &'static [ServiceFaultKind] {
+        use ServiceFaultKind::*;
         match self {
             KillAtWrite | KillAtRequest => &[
                 KillInOutage,

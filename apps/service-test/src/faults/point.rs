@@ -5,7 +5,7 @@ use std::fmt;
 use wire::{ApiKey, ErrorCode};
 use world::intercept::{self, Api};
 
-use super::FaultKind;
+use super::ServiceFaultKind;
 use super::errors::{REJECTIONS, REJOIN, error_named, is_fair};
 use super::outcome::Outcome;
 use super::table::rows_at;
@@ -52,14 +52,14 @@ impl Point {
     }
 
     /// Returns the name by which users select an outcome here.
-    pub fn kind_of(&self, outcome: Outcome) -> FaultKind {
+    pub fn kind_of(&self, outcome: Outcome) -> ServiceFaultKind {
         match outcome {
             Outcome::Error(code)
                 if REJECTIONS.contains(&code) || REJOIN.contains(&code) && self.is_commit() =>
             {
-                FaultKind::RejectedRequest
+                ServiceFaultKind::RejectedRequest
             }
-            Outcome::Error(_) => FaultKind::RequestError,
+            Outcome::Error(_) => ServiceFaultKind::RequestError,
             _ => {
                 rows_at(self.api)
                     .find(|row| row.outcome == outcome)
@@ -144,7 +144,7 @@ mod tests {
         let mut errors = commit.outcomes(possible.into_iter());
         errors.retain(|outcome| matches!(outcome, Outcome::Error(_)));
         assert_eq!(errors, [Outcome::Error(ErrorCode::ILLEGAL_GENERATION)]);
-        assert_eq!(commit.kind_of(errors[0]), FaultKind::RejectedRequest);
-        assert_eq!(heartbeat.kind_of(errors[0]), FaultKind::RequestError);
+        assert_eq!(commit.kind_of(errors[0]), ServiceFaultKind::RejectedRequest);
+        assert_eq!(heartbeat.kind_of(errors[0]), ServiceFaultKind::RequestError);
     }
 }

@@ -12,10 +12,10 @@ use wire::ErrorCode;
 use world::intercept::Api;
 
 use super::fault::Extent::{self, BetweenMs, Seconds, Times, UntilCommitted, UntilGivenUp};
-use super::fault::{Ending, Fault};
+use super::fault::{Ending, ServiceFault};
 use super::outcome::Outcome::{self, *};
 use super::target::Target;
-use super::{FaultKind as Kind, MAX_IDLE_SECONDS};
+use super::{MAX_IDLE_SECONDS, ServiceFaultKind as Kind};
 use Class::*;
 
 /// Outlasts an automatic commit, which comes every 5 s by default, and the session of a broker.
@@ -243,9 +243,9 @@ const fn row(kind: Kind, class: Class, outcome: Outcome) -> Row {
 }
 
 impl Row {
-    pub fn at(&self, target: Target) -> Fault {
+    pub fn at(&self, target: Target) -> ServiceFault {
         let Row { kind, outcome, extent, ending, in_batch, skip, .. } = *self;
-        Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: 0.0 }
+        ServiceFault { kind, target, outcome, extent, ending, in_batch, skip, wait: 0.0 }
     }
 
     const fn lasts(self, extent: Extent) -> Row {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::diagnosis::{self, DiagnosisPattern};
 use super::pattern::{self, FaultPattern};
 use super::{CANNOT_RUN, Finding, NOT_RECOVERED};
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 
 /// The end of the name of the file, which begins like that of the options file.
 pub const FILE_SUFFIX: &str = "-accepted.json";
@@ -61,7 +61,7 @@ impl Entry {
     }
 
     /// Returns true if a run with these faults could show the finding.
-    pub fn is_tried_by(&self, faults: &[Fault]) -> bool {
+    pub fn is_tried_by(&self, faults: &[ServiceFault]) -> bool {
         self.faults.iter().all(|pattern| faults.iter().any(|fault| pattern.matches(fault)))
     }
 
@@ -116,25 +116,25 @@ mod tests {
     use wire::ApiKey;
 
     use super::*;
-    use crate::faults::FaultKind;
+    use crate::faults::ServiceFaultKind;
 
-    fn finding(name: &str, mistake: &str, kind: FaultKind) -> Finding {
+    fn finding(name: &str, mistake: &str, kind: ServiceFaultKind) -> Finding {
         let faults = vec![crate::setup::tests::setup("--from a --to b").unwrap().named_fault(kind, 0)];
         Finding { name: name.to_owned(), mistake: Some(mistake.to_owned()), faults, ..Finding::default() }
     }
 
     #[test]
     fn the_suggested_entry_accepts_only_its_own_finding_and_needs_a_reason() {
-        let own = finding("missing-result", "weak-acks", FaultKind::LeaderLoss);
+        let own = finding("missing-result", "weak-acks", ServiceFaultKind::LeaderLoss);
         assert!(parse(&suggest(&own)).unwrap_err().1.contains("reason"));
 
         let line = suggest(&own).replace("\"\"", "\"These are metrics.\"");
         let entries = parse(&format!("[\r\n  // Known.\r\n  {line},\r\n]")).unwrap();
         assert!(entries[0].matches(&own));
         for other in [
-            finding("duplicate-result", "weak-acks", FaultKind::LeaderLoss),
-            finding("missing-result", "failure-ignored", FaultKind::LeaderLoss),
-            finding("missing-result", "weak-acks", FaultKind::Restart),
+            finding("duplicate-result", "weak-acks", ServiceFaultKind::LeaderLoss),
+            finding("missing-result", "failure-ignored", ServiceFaultKind::LeaderLoss),
+            finding("missing-result", "weak-acks", ServiceFaultKind::Restart),
         ] {
             assert!(!entries[0].matches(&other), "{other:?}");
         }
@@ -145,7 +145,7 @@ mod tests {
         let stall = |diagnosis, text: &str| Finding {
             diagnoses: vec![diagnosis],
             text: text.to_owned(),
-            ..finding("no-progress", "unknown", FaultKind::Restart)
+            ..finding("no-progress", "unknown", ServiceFaultKind::Restart)
         };
         let line = suggest(&stall(NotRetried(ApiKey::EndTxn), "Some words.")).replace("\"\"", "\"Known.\"");
         let entry = &parse(&line).unwrap()[0];
@@ -161,7 +161,7 @@ mod tests {
             text: "no [hidden] in the order".to_owned(),
             diagnoses: vec![WrongField("[hidden]".to_owned())],
             secrets: scenario::secrets::Secrets::of(&[r#"{"program": {"env": {"FIELD": "amount"}}}"#]),
-            ..finding("wrong-result", "unknown", FaultKind::Restart)
+            ..finding("wrong-result", "unknown", ServiceFaultKind::Restart)
         };
         for (field, is_accepted) in [("amount", true), ("price", false)] {
             for key in

@@ -18,7 +18,7 @@ use scenario::secrets::Secrets;
 use search::sweep::failure_id::FailureId;
 use search::sweep::summary::failure_reason;
 
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::runs::Run;
 use entry::Entry;
 
@@ -40,7 +40,7 @@ pub struct Finding {
     pub mistake: Option<String>,
     pub diagnoses: Vec<ProgramDiagnosis>,
     /// The faults of the run that have fired.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<ServiceFault>,
     pub libraries: Vec<String>,
     /// The report, and the errors that the program has printed.
     pub text: String,
@@ -150,13 +150,13 @@ mod tests {
     use world::intercept::Api;
 
     use super::*;
-    use crate::faults::FaultKind;
+    use crate::faults::ServiceFaultKind;
     use crate::faults::outcome::Outcome;
     use crate::faults::point::Point;
 
     #[test]
     fn librdkafka_is_blamed_for_a_refetch_only_after_unstable_offsets_and_a_rebalance() {
-        let is_blamed = |faults: &[&Fault]| {
+        let is_blamed = |faults: &[&ServiceFault]| {
             let finding = Finding {
                 name: "duplicate-result".to_owned(),
                 diagnoses: vec![ProgramDiagnosis::RefetchedAfterCommit],
@@ -169,9 +169,9 @@ mod tests {
 
         let api = Api::Kafka(ApiKey::OffsetFetch);
         let point = Point { api, from: "billing".to_owned(), to: None, topic: None };
-        let unstable = Fault::at(point, Outcome::Error(ErrorCode::UNSTABLE_OFFSET_COMMIT));
+        let unstable = ServiceFault::at(point, Outcome::Error(ErrorCode::UNSTABLE_OFFSET_COMMIT));
         let setup = crate::setup::tests::setup("--from a --to b").unwrap();
-        let rebalance = setup.named_fault(FaultKind::Rebalance, 0);
+        let rebalance = setup.named_fault(ServiceFaultKind::Rebalance, 0);
 
         assert!(is_blamed(&[&unstable, &rebalance]));
         assert!(!is_blamed(&[&unstable]));

@@ -5,9 +5,9 @@ use std::str::FromStr;
 use wire::ErrorCode;
 use world::intercept::Api;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::errors::error_named;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::faults::outcome::Outcome;
 use crate::faults::point;
 
@@ -18,13 +18,13 @@ pub struct FaultPattern(Vec<Vec<Property>>);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Property {
-    Kind(FaultKind),
+    Kind(ServiceFaultKind),
     Api(Api),
     Error(ErrorCode),
 }
 
 impl FaultPattern {
-    pub fn matches(&self, fault: &Fault) -> bool {
+    pub fn matches(&self, fault: &ServiceFault) -> bool {
         let mut own = properties(fault);
         own.extend(fault.resembles().iter().copied().map(Property::Kind));
         self.0.iter().any(|alternative| alternative.iter().all(|property| own.contains(property)))
@@ -32,7 +32,7 @@ impl FaultPattern {
 }
 
 /// Returns the narrowest pattern that matches a fault.
-pub fn describe(fault: &Fault) -> String {
+pub fn describe(fault: &ServiceFault) -> String {
     let name = |property: &Property| match property {
         Property::Kind(kind) => kind.name(),
         Property::Api(api) => api.name(),
@@ -41,7 +41,7 @@ pub fn describe(fault: &Fault) -> String {
     properties(fault).iter().map(name).collect::<Vec<_>>().join(":")
 }
 
-fn properties(fault: &Fault) -> Vec<Property> {
+fn properties(fault: &ServiceFault) -> Vec<Property> {
     let mut all = vec![Property::Kind(fault.kind())];
     if let Some(point) = fault.point() {
         all.push(Property::Api(point.api));
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
     use crate::faults::point::Point;
 
-    fn matches(text: &str, fault: &Fault) -> bool {
+    fn matches(text: &str, fault: &ServiceFault) -> bool {
         FaultPattern::try_from(text.to_owned()).unwrap().matches(fault)
     }
 
@@ -91,7 +91,7 @@ mod tests {
         let point =
             Point { api: Api::Kafka(ApiKey::OffsetFetch), from: "a".to_owned(), to: None, topic: None };
         let outcome = Outcome::Error(ErrorCode::NOT_COORDINATOR);
-        let fault = Fault::at(point, outcome);
+        let fault = ServiceFault::at(point, outcome);
         assert_eq!(describe(&fault), "request-error:OffsetFetch:NOT_COORDINATOR");
 
         for text in [&describe(&fault), "OffsetFetch", "NOT_COORDINATOR:request-error", "pause|OffsetFetch"] {

@@ -9,7 +9,7 @@ use super::given::GivenOptions;
 use super::names::is_reserved_name;
 use super::part::{Draft, Part, Sink};
 use super::server_url::ServerUrl;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::outcome::Outcome;
 
@@ -117,13 +117,13 @@ impl Dependencies {
     pub fn advice(&self, episodes: &[Episode]) -> Option<String> {
         let commands = self.all.iter().filter(|dependency| dependency.kind == Kind::Command);
         let names: Vec<&str> = commands.map(|command| command.name.as_str()).collect();
-        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
-        let was_killed = has(FaultKind::DependencyKill)
+        let has = |kind: ServiceFaultKind| episodes.iter().any(|episode| episode.has(kind));
+        let was_killed = has(ServiceFaultKind::DependencyKill)
             || episodes
                 .iter()
                 .flat_map(|episode| &episode.faults)
                 .any(|fault| fault.outcome == Outcome::Down)
-            || has(FaultKind::DbKillInCommit) && names.len() == self.all.len();
+            || has(ServiceFaultKind::DbKillInCommit) && names.len() == self.all.len();
         (was_killed && !names.is_empty()).then(|| {
             format!(
                 "If {} forgets acknowledged writes when it is killed, that may be the cause: make it keep them in \

@@ -6,7 +6,7 @@ use wire::security::Secret;
 
 use super::http::{Request, Stub};
 use super::schemas::WireFormat;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::point::Exclusion;
 
 /// Each field is the flag of `highwater test` with the same name, whose help describes it.
@@ -28,8 +28,8 @@ pub struct GivenOptions {
     pub env: Vec<(String, String)>,
     pub no_jvm_defaults: bool,
     pub liveness: Option<String>,
-    pub faults: Vec<FaultKind>,
-    pub skip: Vec<FaultKind>,
+    pub faults: Vec<ServiceFaultKind>,
+    pub skip: Vec<ServiceFaultKind>,
     pub skip_at: Vec<Exclusion>,
     pub fail_on_crash: bool,
     pub fail_on_loss: bool,

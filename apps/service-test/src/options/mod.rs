@@ -20,7 +20,7 @@ use scenario::secrets::Secrets;
 use serde_json::{Map, Value};
 use world::program::saved_files;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::point::Exclusion;
 use connection::Connection;
 use dependencies::{Dependencies, Kind};
@@ -71,8 +71,8 @@ pub struct Options {
     pub within: Option<f64>,
 
     /// The kinds of `--faults`. If there are none, all that apply are injected.
-    pub chosen: Vec<FaultKind>,
-    pub skipped: Vec<FaultKind>,
+    pub chosen: Vec<ServiceFaultKind>,
+    pub skipped: Vec<ServiceFaultKind>,
     pub exclusions: Vec<Exclusion>,
     pub is_live: bool,
     /// The processor time of one run, in seconds.
@@ -95,7 +95,7 @@ pub enum OptionsError {
     #[error("{0} has no meaning without topics\n  = help: name the program's input with --from TOPIC")]
     NoTopics(&'static str),
     #[error("--faults {}: this kind of fault needs {option}", kind.name())]
-    FaultNeeds { kind: FaultKind, option: &'static str },
+    FaultNeeds { kind: ServiceFaultKind, option: &'static str },
     #[error("--skip leaves no kind of fault\n  = help: `highwater test --help` lists them")]
     NoFaults,
     #[error(

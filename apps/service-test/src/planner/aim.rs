@@ -5,22 +5,22 @@ use world::rng::SimRng;
 use super::Planner;
 use super::cost::Combination;
 use super::sites::{Known, Site, can_go_on};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::Extent::{self, Seconds, Times};
-use crate::faults::fault::{Ending, Fault, TIMEOUT_SECONDS};
+use crate::faults::fault::{Ending, ServiceFault, TIMEOUT_SECONDS};
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
 use crate::setup::setting::pick;
 
 /// The named faults that can happen while an aimed fault lasts. Each makes the program send other requests than usual.
-const OVERLAPPING: [FaultKind; 6] = [
-    FaultKind::LeaderChange,
-    FaultKind::Restart,
-    FaultKind::UnknownHost,
-    FaultKind::Rebalance,
-    FaultKind::BrokerKill,
-    FaultKind::IdleInput,
+const OVERLAPPING: [ServiceFaultKind; 6] = [
+    ServiceFaultKind::LeaderChange,
+    ServiceFaultKind::Restart,
+    ServiceFaultKind::UnknownHost,
+    ServiceFaultKind::Rebalance,
+    ServiceFaultKind::BrokerKill,
+    ServiceFaultKind::IdleInput,
 ];
 /// The chance, in quarters, that a named fault overlaps a lasting one. It is higher in a recovery, which is tested less.
 const OVERLAP_QUARTERS: u64 = 2;
@@ -115,7 +115,7 @@ impl Planner {
         combinations
     }
 
-    fn draw_aim(&self, combination: &Combination, site: &Site, slot: Slot, rng: &mut SimRng) -> Fault {
+    fn draw_aim(&self, combination: &Combination, site: &Site, slot: Slot, rng: &mut SimRng) -> ServiceFault {
         let Combination { point, outcome, repeats } = combination.clone();
         let mut extents = match outcome {
             Outcome::Timeout => TIMEOUTS.to_vec(),
@@ -131,16 +131,16 @@ impl Planner {
             // A program without input that ends at its first write would leave nothing to check.
             skip = skip.max(1);
         }
-        Fault { skip: skip as u32, extent, wait: site.wait, ..Fault::at(point, outcome) }
+        ServiceFault { skip: skip as u32, extent, wait: site.wait, ..ServiceFault::at(point, outcome) }
     }
 
     /// Adds a named fault to the end of an episode. Returns false if none fits.
     pub(super) fn overlap(&self, episode: &mut Episode, rng: &mut SimRng) -> bool {
         let kills_broker = episode.faults.iter().any(|fault| fault.outcome.kills_broker());
-        let fits = |kind: &FaultKind| {
+        let fits = |kind: &ServiceFaultKind| {
             self.setup.observed.kinds.contains(kind) && !(kills_broker && kind.stops_broker())
         };
-        let all: Vec<FaultKind> = OVERLAPPING.into_iter().filter(fits).collect();
+        let all: Vec<ServiceFaultKind> = OVERLAPPING.into_iter().filter(fits).collect();
         if all.is_empty() || !can_go_on(episode) {
             return false;
         }
@@ -162,8 +162,8 @@ impl Planner {
 }
 
 impl Slot {
-    pub fn admits(&self, faults: &[Fault], is_at_start: bool) -> bool {
-        (self.is_first || !is_at_start) && (!self.must_be_mild || faults.iter().all(Fault::is_mild))
+    pub fn admits(&self, faults: &[ServiceFault], is_at_start: bool) -> bool {
+        (self.is_first || !is_at_start) && (!self.must_be_mild || faults.iter().all(ServiceFault::is_mild))
     }
 
     fn admits_aim(&self, site: &Site, combination: &Combination) -> bool {
@@ -172,17 +172,17 @@ impl Slot {
         let stops_broker = site.cause.iter().any(|fault| fault.kind().stops_broker());
         self.admits(&site.cause, site.is_at_start)
             && (!self.must_be_mild || kind.is_retriable() && !kind.kills_program())
-            && (kind != FaultKind::BrokerDown || self.is_last)
+            && (kind != ServiceFaultKind::BrokerDown || self.is_last)
             && !(stops_broker && combination.outcome.kills_broker())
     }
 }
 
 /// Returns a kind of fault that can overlap another, and that brings about the same recovery as this one.
-fn repetition(fault: &Fault) -> Option<FaultKind> {
+fn repetition(fault: &ServiceFault) -> Option<ServiceFaultKind> {
     match fault.kind() {
         kind if OVERLAPPING.contains(&kind) => Some(kind),
-        kind if kind.stops_broker() => Some(FaultKind::LeaderChange),
-        kind if kind.kills_program() => Some(FaultKind::Restart),
+        kind if kind.stops_broker() => Some(ServiceFaultKind::LeaderChange),
+        kind if kind.kills_program() => Some(ServiceFaultKind::Restart),
         _ => None,
     }
 }

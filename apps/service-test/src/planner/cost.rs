@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
 
@@ -59,7 +59,7 @@ pub struct Tries {
     shard: (u64, u64),
     exact: BTreeMap<Combination, u64>,
     /// By point and kind of fault, because libraries often handle the errors of one API alike.
-    similar: BTreeMap<(Point, FaultKind, bool), u64>,
+    similar: BTreeMap<(Point, ServiceFaultKind, bool), u64>,
 }
 
 impl Tries {
@@ -97,14 +97,14 @@ impl Tries {
 }
 
 impl Combination {
-    fn of_kind(&self) -> (Point, FaultKind, bool) {
+    fn of_kind(&self) -> (Point, ServiceFaultKind, bool) {
         (self.point.clone(), self.point.kind_of(self.outcome), self.repeats)
     }
 }
 
 fn weight(point: &Point, outcome: Outcome, similar_tries: u64) -> u64 {
     use Outcome::*;
-    let is_rejection = point.kind_of(outcome) == FaultKind::RejectedRequest;
+    let is_rejection = point.kind_of(outcome) == ServiceFaultKind::RejectedRequest;
     match outcome {
         KillBefore | KillAfter if point.api.is_write() => KILL_AT_WRITE,
         LostResponse => LOST_RESPONSE,

@@ -8,7 +8,7 @@ use sim::runner::CensusEntry;
 
 use super::trace::RunTrace;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Ending, Extent, Fault};
+use crate::faults::fault::{Ending, Extent, ServiceFault};
 use crate::faults::table::{Class, InGate, TABLE};
 use crate::faults::target::Target;
 use crate::script::writer::REQUEST_WAIT;
@@ -24,7 +24,7 @@ const CLASSES: [Class; 4] = [Class::Writes, Class::Stubs, Class::DatabaseCommits
 /// A fault that leads to a target.
 #[derive(Debug)]
 struct Cause {
-    fault: Fault,
+    fault: ServiceFault,
     seed: u64,
     /// The calls that have followed it, and the time at which it began.
     calls: Vec<CensusEntry>,
@@ -92,13 +92,13 @@ impl Fallbacks {
         let mut episodes = Vec::new();
         for (target, cause) in self.causes.iter().take(MAX_FURTHER_TARGETS) {
             // With two brokers down, no write can succeed.
-            let fits = |fault: &Fault| !(fault.kind.stops_broker() && cause.fault.kind.stops_broker());
+            let fits = |fault: &ServiceFault| !(fault.kind.stops_broker() && cause.fault.kind.stops_broker());
             for fault in faults(setup, target).filter(fits) {
                 let Some(first) = setup.chances(&fault, &cause.calls).into_iter().reduce(f64::min) else {
                     continue;
                 };
                 let wait = ((first - cause.start) * WAIT_MARGIN).ceil() + REQUEST_WAIT;
-                let faults = vec![cause.fault.clone(), Fault { wait, in_batch: false, ..fault }];
+                let faults = vec![cause.fault.clone(), ServiceFault { wait, in_batch: false, ..fault }];
                 let stream = (FIRST_SEED + episodes.len() as u64, 0);
                 episodes.push(Episode { is_nested: true, ..Episode::new(faults, false, stream) });
             }
@@ -116,7 +116,7 @@ impl Cause {
 }
 
 /// Returns the faults that the gate has for each target like this one.
-fn faults<'a>(setup: &'a Setup, target: &'a Target) -> impl Iterator<Item = Fault> + 'a {
+fn faults<'a>(setup: &'a Setup, target: &'a Target) -> impl Iterator<Item = ServiceFault> + 'a {
     let rows = TABLE.iter().filter(|row| CLASSES.contains(&row.class) && row.class.admits(target));
     let rows = rows.filter(|row| row.in_gate == InGate::Each && setup.allows(row));
     // The cause decides when the target is used, and may lead to a single request.

@@ -15,9 +15,9 @@
 use std::ops::Range;
 
 use super::trace::{EpisodeOutcome, RunTrace, Trial};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Ending, Extent, Fault};
+use crate::faults::fault::{Ending, Extent, ServiceFault};
 use crate::faults::table::{InGate, LASTING_BACKLOG, Row, rows_of};
 use crate::faults::target::Target;
 use crate::setup::Setup;
@@ -67,7 +67,7 @@ enum Rank {
 }
 
 fn family(setup: &Setup, check: &Episode) -> Family {
-    use FaultKind::*;
+    use ServiceFaultKind::*;
     match check.faults[0].kind {
         kind if setup.runs_apart(kind) => Family::Advisory,
         _ if check.faults.iter().any(|fault| fault.extent == Extent::UntilGivenUp) => Family::UntilGivenUp,
@@ -80,7 +80,7 @@ fn family(setup: &Setup, check: &Episode) -> Family {
 }
 
 fn rank(check: &Episode) -> Rank {
-    use FaultKind::*;
+    use ServiceFaultKind::*;
     match check.faults[0].kind {
         _ if check.meets_start() => Rank::Leads,
         _ if check.restarts_program() => Rank::Restarts,
@@ -127,7 +127,7 @@ fn defer_kills(setup: &Setup, checks: &mut [Episode]) {
         return;
     }
     let holds_write =
-        |fault: &&mut Fault| matches!(fault.target, Target::Writes(_)) && fault.ending == Ending::Kill;
+        |fault: &&mut ServiceFault| matches!(fault.target, Target::Writes(_)) && fault.ending == Ending::Kill;
     for fault in checks.iter_mut().flat_map(|check| &mut check.faults).filter(holds_write).skip(1) {
         fault.ending = Ending::DeferredKill;
     }
@@ -152,7 +152,7 @@ pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> 
     }
     // A program that can never commit its backlog still makes the results. Only further input shows that it is stuck.
     let has_struggled = !run.crashes.is_empty() || run.warnings.iter().any(|name| name == "poll-interval");
-    if fault.kind == FaultKind::Backlog && has_struggled {
+    if fault.kind == ServiceFaultKind::Backlog && has_struggled {
         fault.extent = LASTING_BACKLOG;
     }
     (next != *check).then_some(next)
@@ -160,7 +160,7 @@ pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> 
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.
 pub fn has_traffic(setup: &Setup, check: &Episode) -> bool {
-    let can_hit = |fault: &Fault| {
+    let can_hit = |fault: &ServiceFault| {
         !fault.target.is_own_request() || !setup.chances(fault, &setup.observed.calls).is_empty()
     };
     let fault = &check.faults[0];
@@ -173,7 +173,7 @@ pub fn aim_again(check: &Episode) -> Option<Episode> {
     let mut next = check.clone();
     let fault = next.faults.last_mut().expect("an episode has a fault");
     // A group can have another name in each run.
-    let wider = Fault { target: fault.target.without_group(), skip: 0, ..fault.clone() };
+    let wider = ServiceFault { target: fault.target.without_group(), skip: 0, ..fault.clone() };
     if wider != *fault {
         *fault = wider;
     } else if check.is_nested {
@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn each_dependency_and_stub_has_a_long_outage() {
         let checks = checks(&setup(OPTIONS[4]).unwrap());
-        let outages = checks.iter().filter(|check| check.has(FaultKind::LongOutage));
+        let outages = checks.iter().filter(|check| check.has(ServiceFaultKind::LongOutage));
         let targets =
             std::collections::BTreeSet::from_iter(outages.map(|check| check.faults[0].target.describe()));
         assert_eq!(

@@ -31,7 +31,7 @@ use aim::Slot;
 use cost::Tries;
 use sites::{Sites, can_go_on};
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
@@ -47,8 +47,8 @@ const EXTEND_ONE_IN: u64 = 4;
 /// One extension in this many adds a named fault. The others aim at the discovery's recovery.
 const OVERLAP_DISCOVERY_ONE_IN: u64 = 3;
 /// One run in four has an idle period or a burst of input.
-const LOADS: [Option<FaultKind>; 8] =
-    [Some(FaultKind::IdleInput), Some(FaultKind::Backlog), None, None, None, None, None, None];
+const LOADS: [Option<ServiceFaultKind>; 8] =
+    [Some(ServiceFaultKind::IdleInput), Some(ServiceFaultKind::Backlog), None, None, None, None, None, None];
 /// Named faults have further forms. After the first round, every fourth seed has named faults until the second round is
 /// over, and then every twelfth.
 const SECOND_ROUND_INTERVAL: u64 = 4;
@@ -56,7 +56,8 @@ const LATER_ROUND_INTERVAL: u64 = 12;
 /// A random factor of 1 to 2 on the uses of a discovery, in tenths, so that equals take turns.
 const USES_NOISE: u64 = 10;
 /// The faults after which the next start shows what the program had committed.
-const REVEALING: [FaultKind; 3] = [FaultKind::KillAfterCommit, FaultKind::Restart, FaultKind::KillInOutage];
+const REVEALING: [ServiceFaultKind; 3] =
+    [ServiceFaultKind::KillAfterCommit, ServiceFaultKind::Restart, ServiceFaultKind::KillInOutage];
 
 pub struct Planner {
     setup: Setup,
@@ -189,8 +190,9 @@ impl Planner {
 
         if count > EPISODES_PER_RUN {
             // A restart would repair a stall from any earlier episode.
-            episodes
-                .sort_by_key(|it| (!it.is_at_start, it.has(FaultKind::BrokerDown), !it.restarts_program()));
+            episodes.sort_by_key(|it| {
+                (!it.is_at_start, it.has(ServiceFaultKind::BrokerDown), !it.restarts_program())
+            });
         }
 
         // Idle periods and bursts go before the last episode, which may have to stay the last.

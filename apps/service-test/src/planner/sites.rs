@@ -8,9 +8,9 @@ use wire::{ApiKey, ErrorCode};
 use world::intercept::Api;
 
 use super::trace::RunTrace;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::faults::outcome::Outcome;
 use crate::faults::point::{Point, api_named};
 use crate::script::writer::REQUEST_WAIT;
@@ -38,7 +38,7 @@ pub struct Known {
 #[derive(Clone, Debug)]
 pub struct Site {
     /// The faults after which the program reaches it.
-    pub cause: Vec<Fault>,
+    pub cause: Vec<ServiceFault>,
     pub is_at_start: bool,
     /// The number of calls that were seen after `cause`.
     pub calls: u64,
@@ -80,9 +80,9 @@ impl Sites {
                     starting + working,
                     setup.start_wait().min(calls.seconds[0] + REQUEST_WAIT),
                 ));
-            } else if setup.options.has_input() && setup.observed.kinds.contains(&FaultKind::Restart) {
+            } else if setup.options.has_input() && setup.observed.kinds.contains(&ServiceFaultKind::Restart) {
                 known.add(site(
-                    vec![setup.named_fault(FaultKind::Restart, 0)],
+                    vec![setup.named_fault(ServiceFaultKind::Restart, 0)],
                     false,
                     1,
                     work.start + REQUEST_WAIT,
@@ -101,7 +101,7 @@ impl Sites {
         times: &Range<f64>,
     ) -> Vec<Point> {
         let mut recovery = Vec::new();
-        let last_point = episode.faults.iter().rev().find_map(Fault::point);
+        let last_point = episode.faults.iter().rev().find_map(ServiceFault::point);
         for (point, calls) in points(setup, run) {
             let within: Vec<f64> = calls.seconds.iter().copied().filter(|at| times.contains(at)).collect();
             let Some(first) = within.first() else { continue };
@@ -149,7 +149,7 @@ impl Sites {
 impl Known {
     fn add(&mut self, site: Site) {
         let labels =
-            |site: &Site| (site.is_at_start, site.cause.iter().map(Fault::label).collect::<Vec<_>>());
+            |site: &Site| (site.is_at_start, site.cause.iter().map(ServiceFault::label).collect::<Vec<_>>());
         if self.sites.iter().any(|known| labels(known) == labels(&site)) {
             return;
         }
@@ -163,7 +163,9 @@ impl Known {
 
 /// Returns true if a further fault can be added to an episode.
 pub fn can_go_on(episode: &Episode) -> bool {
-    use FaultKind::{AbortedInput, Backlog, BrokerDown, KillAtStart, OffsetGaps, SecondInstance, Tombstone};
+    use ServiceFaultKind::{
+        AbortedInput, Backlog, BrokerDown, KillAtStart, OffsetGaps, SecondInstance, Tombstone,
+    };
     // These kinds need the start or the end of a run, or change its clients.
     let is_once_only = |kind| {
         matches!(

@@ -6,7 +6,7 @@ use world::intercept::Api;
 
 use super::trace::EpisodeOutcome;
 use super::*;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::setup::tests::setup;
 
 fn calls(api: ApiKey, seconds: &[f64], errors: &[ErrorCode]) -> CensusEntry {
@@ -53,7 +53,7 @@ fn aims(trials: &[Trial]) -> impl Iterator<Item = (&Point, Outcome)> {
 }
 
 /// Returns the trace of a run whose one named fault has fired at 10 s.
-fn trace_after(kind: FaultKind, calls: Vec<CensusEntry>) -> RunTrace {
+fn trace_after(kind: ServiceFaultKind, calls: Vec<CensusEntry>) -> RunTrace {
     RunTrace {
         trial: Trial {
             episodes: vec![setup("--from a --to b").unwrap().named_episode(kind, 0, (1, 0))],
@@ -119,7 +119,9 @@ fn faults_that_need_the_start_or_the_end_of_a_run_get_it() {
         for trial in plans(&mut planner(options), 1..=300) {
             let count = trial.episodes.len();
             assert!(!trial.episodes[1..].iter().any(|episode| episode.is_at_start));
-            assert!(!trial.episodes[..count - 1].iter().any(|episode| episode.has(FaultKind::BrokerDown)));
+            assert!(
+                !trial.episodes[..count - 1].iter().any(|episode| episode.has(ServiceFaultKind::BrokerDown))
+            );
         }
     }
 }
@@ -128,32 +130,32 @@ fn faults_that_need_the_start_or_the_end_of_a_run_get_it() {
 fn a_request_of_a_recovery_is_reached_through_the_fault_that_caused_it() {
     let mut planner = planner("--from a --to b");
     let recovery = calls(ApiKey::OffsetForLeaderEpoch, &[12.0], &[]);
-    planner.observe(&trace_after(FaultKind::LeaderChange, vec![recovery]));
+    planner.observe(&trace_after(ServiceFaultKind::LeaderChange, vec![recovery]));
 
     let trials = plans(&mut planner, 1..=200);
     let aims_there = |episode: &&Episode| {
         episode
             .faults
             .iter()
-            .filter_map(Fault::point)
+            .filter_map(ServiceFault::point)
             .any(|point| point.api == Api::Kafka(ApiKey::OffsetForLeaderEpoch))
     };
     let episodes = trials.iter().flat_map(|trial| &trial.episodes).filter(aims_there);
-    let causes: BTreeSet<FaultKind> = episodes.map(|episode| episode.faults[0].kind()).collect();
-    assert_eq!(causes, [FaultKind::LeaderChange].into());
+    let causes: BTreeSet<ServiceFaultKind> = episodes.map(|episode| episode.faults[0].kind()).collect();
+    assert_eq!(causes, [ServiceFaultKind::LeaderChange].into());
 }
 
 #[test]
 fn a_new_warning_is_followed_once_by_kills_and_a_restart() {
     let mut planner = planner("--from a --to b");
     let warnings = vec!["commit-before-result".to_owned()];
-    let trace = RunTrace { warnings, ..trace_after(FaultKind::LostAck, Vec::new()) };
+    let trace = RunTrace { warnings, ..trace_after(ServiceFaultKind::LostAck, Vec::new()) };
     planner.observe(&trace);
     planner.observe(&trace);
 
     let kinds = |trial: &Trial| Vec::from_iter(trial.episodes[0].kinds());
     let follow_ups: Vec<_> = planner.follow_ups.iter().map(kinds).collect();
-    assert_eq!(follow_ups, REVEALING.map(|kind| vec![FaultKind::LostAck, kind]));
+    assert_eq!(follow_ups, REVEALING.map(|kind| vec![ServiceFaultKind::LostAck, kind]));
 }
 
 #[test]
@@ -169,9 +171,9 @@ fn shards_begin_with_different_combinations() {
 fn the_cause_of_a_recovery_is_the_most_frequent_overlap() {
     let planner = planner("--from a --to b");
     let cases = [
-        (FaultKind::RollingRestart, FaultKind::LeaderChange),
-        (FaultKind::KillAfterCommit, FaultKind::Restart),
-        (FaultKind::UnknownHost, FaultKind::UnknownHost),
+        (ServiceFaultKind::RollingRestart, ServiceFaultKind::LeaderChange),
+        (ServiceFaultKind::KillAfterCommit, ServiceFaultKind::Restart),
+        (ServiceFaultKind::UnknownHost, ServiceFaultKind::UnknownHost),
     ];
     for (cause, expected) in cases {
         let is_expected = |seed: &u64| {

@@ -14,7 +14,7 @@ use scenario::Checker;
 
 use super::comparison::{Aspect, DoubtfulInput};
 use super::{INPUT_AFTER_FAULT, Reference, steady_counts};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::runs::{Executor, Run, Stop};
 use crate::setup::ReferenceRun;
 use crate::setup::observed::Expected;
@@ -44,7 +44,10 @@ impl InputSet {
     }
 
     fn of(run: &Run) -> InputSet {
-        InputSet { count: steady_counts(run).max().unwrap_or(0), has_backlog: run.has(FaultKind::Backlog) }
+        InputSet {
+            count: steady_counts(run).max().unwrap_or(0),
+            has_backlog: run.has(ServiceFaultKind::Backlog),
+        }
     }
 }
 
@@ -291,7 +294,7 @@ impl Reference {
 /// Returns true for a field with the host's name, which is `billing` in the reference and `billing.1` beside a second instance.
 fn names_instance(run: &Run, aspect: &Aspect) -> bool {
     let Aspect::Field(field) = aspect else { return false };
-    if !run.has(FaultKind::SecondInstance) {
+    if !run.has(ServiceFaultKind::SecondInstance) {
         return false;
     }
 

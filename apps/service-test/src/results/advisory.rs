@@ -5,7 +5,7 @@ use scenario::Checker;
 use search::sweep::summary::{RunSummary, failure_reason};
 use serde::{Deserialize, Serialize};
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::findings::{self, Finding};
 use crate::results::record::{Counts, RunRecord};
 use crate::runs::Run;
@@ -34,13 +34,13 @@ impl Advisory {
         }
 
         let limit = match kind {
-            FaultKind::Tombstone if run.setup.is_advisory(kind) => "not with tombstones",
-            FaultKind::SecondInstance if run.setup.is_advisory(kind) => "only with one instance",
-            FaultKind::OffsetGaps if may_store_offsets(run) => "its state depends on offsets",
+            ServiceFaultKind::Tombstone if run.setup.is_advisory(kind) => "not with tombstones",
+            ServiceFaultKind::SecondInstance if run.setup.is_advisory(kind) => "only with one instance",
+            ServiceFaultKind::OffsetGaps if may_store_offsets(run) => "its state depends on offsets",
             _ => return None,
         };
 
-        let other_option = if kind == FaultKind::SecondInstance { " or --instances 2" } else { "" };
+        let other_option = if kind == ServiceFaultKind::SecondInstance { " or --instances 2" } else { "" };
         Some(Advisory {
             fault: kind.name().to_owned(),
             limit: limit.to_owned(),
@@ -72,7 +72,7 @@ impl Advisory {
 fn has_exited_at_tombstone(run: &Run) -> bool {
     run.has_failed()
         && run.result.report.steps.iter().any(StepReport::fails_run)
-        && run.fired_faults().iter().map(|fault| fault.kind).eq([FaultKind::Tombstone])
+        && run.fired_faults().iter().map(|fault| fault.kind).eq([ServiceFaultKind::Tombstone])
 }
 
 /// Returns true if only the final state is wrong. A correct service may keep offsets there, to detect duplicates.
@@ -84,7 +84,7 @@ fn may_store_offsets(run: &Run) -> bool {
 
     run.has_failed()
         && (uncommitted == inputs.len() || uncommitted <= partitions)
-        && !run.setup.options.chosen.contains(&FaultKind::OffsetGaps)
+        && !run.setup.options.chosen.contains(&ServiceFaultKind::OffsetGaps)
         && Finding::all_of(run).iter().all(|finding| finding.name == Checker::DifferentState.name())
 }
 

@@ -12,7 +12,7 @@ use search::sweep::plan::Plan;
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::results::advisory::Advisory;
 use crate::results::record::{AcceptedRun, Basis, Counts, CrashRecord, RUN_WARNING, RunRecord};
@@ -21,7 +21,7 @@ use crate::results::saved::SavedRun;
 /// The number of different warnings that are kept, and that of different crashes.
 const MAX_WARNINGS: usize = 20;
 const MAX_CRASHES: usize = 100;
-pub const MAX_NAMED_KINDS: u64 = FaultKind::KillAtWrite as u64;
+pub const MAX_NAMED_KINDS: u64 = ServiceFaultKind::KillAtWrite as u64;
 
 #[derive(Debug, Default)]
 pub struct Results {

@@ -7,7 +7,7 @@ use account::{RunReport, Verdict};
 use search::sweep::summary::failure_reason;
 use serde::{Deserialize, Serialize};
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::results::advice::advice;
 use crate::runs::{Executor, Run};
@@ -63,7 +63,7 @@ impl SavedRun {
             None => failure_reason(report),
         };
         let (output, stall) = executor.output(run).unwrap_or_default();
-        let named = run.episodes.iter().filter(|episode| episode.kinds().any(FaultKind::is_named));
+        let named = run.episodes.iter().filter(|episode| episode.kinds().any(ServiceFaultKind::is_named));
         SavedRun {
             seed: run.seed(),
             crashes: run.crashes().map(|crash| (crash.signature.clone(), crash.text.clone())).collect(),

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::forms;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Ending, Extent, Fault};
+use crate::faults::fault::{Ending, Extent, ServiceFault};
 use crate::faults::outcome::Outcome;
 use crate::faults::point::{self, Point};
 use crate::faults::table::{Row, rows_of};
@@ -70,12 +70,12 @@ impl SavedEpisode {
     }
 
     /// Checks all that does not depend on the program, and returns the kinds of its faults.
-    pub fn kinds(&self) -> Result<Vec<FaultKind>, String> {
+    pub fn kinds(&self) -> Result<Vec<ServiceFaultKind>, String> {
         if self.faults.is_empty() || self.faults.len() != self.fired.len() {
             return Err("an episode needs faults, and an element of \"fired\" for each".to_owned());
         }
         let kind = |fault: &SavedFault| match fault.read("")? {
-            Read::Fault(Fault { kind, .. }) | Read::Form(kind, _) => Ok(kind),
+            Read::Fault(ServiceFault { kind, .. }) | Read::Form(kind, _) => Ok(kind),
         };
         self.faults.iter().map(kind).collect()
     }
@@ -103,13 +103,13 @@ impl SavedEpisode {
 }
 
 enum Read {
-    Fault(Fault),
-    Form(FaultKind, usize),
+    Fault(ServiceFault),
+    Form(ServiceFaultKind, usize),
 }
 
 impl SavedFault {
-    fn new(fault: &Fault, program: &str) -> SavedFault {
-        let Fault { kind, target, outcome, extent, ending, in_batch, skip, wait: wait_seconds } =
+    fn new(fault: &ServiceFault, program: &str) -> SavedFault {
+        let ServiceFault { kind, target, outcome, extent, ending, in_batch, skip, wait: wait_seconds } =
             fault.clone();
         let outcome = outcome.name().to_owned();
         let Target::Point(Point { api, from, to, topic }) = target else {
@@ -130,7 +130,7 @@ impl SavedFault {
 
     fn read(&self, program: &str) -> Result<Read, String> {
         let named = |kind: &str| {
-            let known = kind.parse().ok().filter(|kind: &FaultKind| kind.is_named());
+            let known = kind.parse().ok().filter(|kind: &ServiceFaultKind| kind.is_named());
             known.ok_or(format!("there is no named fault {kind}"))
         };
         let known = |outcome: &str| Outcome::named(outcome).ok_or(format!("there is no outcome {outcome}"));
@@ -138,7 +138,7 @@ impl SavedFault {
         match self.clone() {
             SavedFault::Named { kind, form } => Ok(Read::Form(named(&kind)?, form as usize)),
             SavedFault::Row { kind, target, outcome, extent, ending, in_batch, skip, wait_seconds: wait } => {
-                let fault = Fault {
+                let fault = ServiceFault {
                     kind: named(&kind)?,
                     target,
                     outcome: known(&outcome)?,
@@ -159,20 +159,20 @@ impl SavedFault {
                 if !is_drawn || !point.outcomes(outcome.errors().into_iter()).contains(&outcome) {
                     return Err(format!("the search has no such fault with {} at {api}", outcome.name()));
                 }
-                Ok(Read::Fault(Fault { skip, extent, wait, ..Fault::at(point, outcome) }))
+                Ok(Read::Fault(ServiceFault { skip, extent, wait, ..ServiceFault::at(point, outcome) }))
             }
         }
     }
 }
 
-fn row_of(fault: &Fault) -> Option<&'static Row> {
+fn row_of(fault: &ServiceFault) -> Option<&'static Row> {
     let ending = if fault.ending == Ending::DeferredKill { Ending::Kill } else { fault.ending };
     let is_same = |row: &&Row| (row.outcome, row.extent, row.ending) == (fault.outcome, fault.extent, ending);
     rows_of(fault.kind).filter(is_same).find(|row| row.class.admits(&fault.target))
 }
 
 /// Aims a fault at a target that has another name by now, where that is beyond doubt.
-fn follow_renaming(fault: Fault, setup: &Setup) -> Fault {
+fn follow_renaming(fault: ServiceFault, setup: &Setup) -> ServiceFault {
     // Only a fault at a rare target has a wait of its own. The runs without faults need not show that target.
     let is_usual = fault.wait == 0.0;
     let target = match &row_of(&fault).map(|row| setup.targets(row.class)).unwrap_or_default()[..] {
@@ -180,7 +180,7 @@ fn follow_renaming(fault: Fault, setup: &Setup) -> Fault {
         all if !all.contains(&fault.target) => fault.target.without_group(),
         _ => return fault,
     };
-    Fault { target, ..fault }
+    ServiceFault { target, ..fault }
 }
 
 #[cfg(test)]
@@ -191,12 +191,12 @@ mod tests {
     use super::*;
     use crate::setup::tests::setup;
 
-    fn saved(faults: Vec<Fault>, setup: &Setup) -> String {
+    fn saved(faults: Vec<ServiceFault>, setup: &Setup) -> String {
         let fired = vec![true; faults.len()];
         serde_json::to_string(&SavedEpisode::new(&episode(faults), &fired, setup)).unwrap()
     }
 
-    fn episode(faults: Vec<Fault>) -> Episode {
+    fn episode(faults: Vec<ServiceFault>) -> Episode {
         Episode { faults, is_nested: true, is_at_start: true, stream: (u64::MAX, 2), shift_ms: 5 }
     }
 
@@ -213,11 +213,11 @@ mod tests {
                 |from: &str| Point { api, from: from.to_owned(), to: Some("db".to_owned()), topic: None };
             for outcome in point("").outcomes([ErrorCode::NOT_COORDINATOR].into_iter()) {
                 let faults = |from: &str| {
-                    vec![Fault {
+                    vec![ServiceFault {
                         skip: 2,
                         extent: Extent::Seconds(7),
                         wait: 12.5,
-                        ..Fault::at(point(from), outcome)
+                        ..ServiceFault::at(point(from), outcome)
                     }]
                 };
                 assert_eq!(read(&saved(faults("billing"), &before), &after), Ok(episode(faults("invoicer"))));
@@ -229,7 +229,7 @@ mod tests {
     fn every_named_fault_is_read_back_for_a_renamed_topic_and_stub() {
         let before = setup("--from a --to b --with postgres --with redis --stub mail:81").unwrap();
         let after = setup("--from a --to c --with postgres --with redis --stub post:81").unwrap();
-        for kind in before.named_kinds().into_iter().filter(|kind| *kind != FaultKind::LeaderChange) {
+        for kind in before.named_kinds().into_iter().filter(|kind| *kind != ServiceFaultKind::LeaderChange) {
             for (old, new) in before.faults_of(kind).into_iter().zip(after.faults_of(kind)) {
                 assert_eq!(read(&saved(vec![old], &before), &after), Ok(episode(vec![new])));
             }
@@ -239,8 +239,8 @@ mod tests {
     #[test]
     fn a_fault_that_is_not_in_the_table_is_refused() {
         let setup = setup("--from a --to b").unwrap();
-        let text =
-            saved(vec![setup.named_fault(FaultKind::LostAck, 0)], &setup).replace("lost-response", "frozen");
+        let text = saved(vec![setup.named_fault(ServiceFaultKind::LostAck, 0)], &setup)
+            .replace("lost-response", "frozen");
         assert_eq!(read(&text, &setup).unwrap_err(), "lost-ack has no fault in which a write to b is paused");
     }
 }

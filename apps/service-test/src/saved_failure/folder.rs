@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::SavedFailure;
 use super::episodes::SavedEpisode;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::planner::trace::Trial;
 use crate::runs::{Executor, Run};
 use crate::setup::Setup;
@@ -17,7 +17,7 @@ pub struct StoredFailure {
     pub path: PathBuf,
     pub record: SavedFailure,
     /// The kinds of faults in each episode.
-    kinds: Vec<Vec<FaultKind>>,
+    kinds: Vec<Vec<ServiceFaultKind>>,
 }
 
 /// A saved failure whose faults the gate aims at today's program, with today's options and reference.
@@ -80,16 +80,16 @@ impl StoredFailure {
     }
 
     /// Returns a kind of its faults that `--faults` or `--skip` leaves out. Fails if a fault no longer applies.
-    pub fn left_out_kind(&self, setup: &Setup) -> Result<Option<FaultKind>, String> {
+    pub fn left_out_kind(&self, setup: &Setup) -> Result<Option<ServiceFaultKind>, String> {
         let chosen = &setup.options.chosen;
         let is_left_out =
-            |kind: &FaultKind| setup.skips(*kind) || !chosen.is_empty() && !chosen.contains(kind);
+            |kind: &ServiceFaultKind| setup.skips(*kind) || !chosen.is_empty() && !chosen.contains(kind);
         if let Some(kind) = self.kinds.concat().into_iter().find(is_left_out) {
             return Ok(Some(kind));
         }
 
         // The first fault of an episode can lead to writes that the program does not make otherwise.
-        let lack = |(position, kind): (usize, &FaultKind)| {
+        let lack = |(position, kind): (usize, &ServiceFaultKind)| {
             let option =
                 kind.missing_option(setup).filter(|option| position == 0 || *option != NEEDS_WRITES)?;
             Some((kind.name(), option))

@@ -1,7 +1,7 @@
 //! Migrates a fault that was saved as a name and the number of a form. That number chose a target and a variant.
 
-use crate::faults::FaultKind;
-use crate::faults::fault::Fault;
+use crate::faults::ServiceFaultKind;
+use crate::faults::fault::ServiceFault;
 use crate::faults::table::{Class, Row, rows_of};
 use crate::faults::target::Target;
 use crate::script::writer::FaultWriter;
@@ -12,8 +12,8 @@ const COMMITS_IN_TURN: usize = 3;
 const REQUESTS_OF_COMMAND: u64 = 6;
 
 /// Returns the faults of the table that a form stands for, or none if the service has no target for it.
-pub fn faults(setup: &Setup, kind: FaultKind, form: usize, stream: (u64, usize)) -> Vec<Fault> {
-    use FaultKind::*;
+pub fn faults(setup: &Setup, kind: ServiceFaultKind, form: usize, stream: (u64, usize)) -> Vec<ServiceFault> {
+    use ServiceFaultKind::*;
     let rows: Vec<&Row> = rows_of(kind).filter(|row| setup.allows(row)).collect();
     let at_each_target =
         |row: &Row| Vec::from_iter(targets(setup, row.class).into_iter().map(|it| row.at(it)));
@@ -34,13 +34,13 @@ pub fn faults(setup: &Setup, kind: FaultKind, form: usize, stream: (u64, usize))
     };
 
     let is_command = |name: &String| setup.options.workers().any(|worker| worker == name);
-    let skip = |fault: &Fault| match fault.target.route() {
+    let skip = |fault: &ServiceFault| match fault.target.route() {
         Some(route) if is_command(&route.to) => drawn_skip(setup, stream),
         Some(_) => (round % COMMITS_IN_TURN) as u32,
         None => 0,
     };
     let chosen = candidates.get(form % candidates.len().max(1));
-    chosen.map(|fault| Fault { skip: skip(fault), ..fault.clone() }).into_iter().collect()
+    chosen.map(|fault| ServiceFault { skip: skip(fault), ..fault.clone() }).into_iter().collect()
 }
 
 /// Repeats the draw among a command's requests, which followed the wait for the program.
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_form_keeps_its_target_its_outcome_and_its_duration() {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         let setup = setup("--from a --to b --to c --with postgres --with redis --stub mail:81 --instances 2")
             .unwrap();
         for (kind, form, expected) in [
@@ -89,7 +89,8 @@ mod tests {
             (BrokerKill, 1, "a broker is killed for 7 s"),
             (LeaderChange, 4, "the leader of b-0 is restarted for up to 1.5 s"),
         ] {
-            let texts: Vec<String> = faults(&setup, kind, form, (1, 0)).iter().map(Fault::describe).collect();
+            let texts: Vec<String> =
+                faults(&setup, kind, form, (1, 0)).iter().map(ServiceFault::describe).collect();
             assert_eq!(texts.join("; "), expected);
         }
     }

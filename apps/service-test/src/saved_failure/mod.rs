@@ -176,7 +176,7 @@ impl SavedFailure {
             Retiming::OtherLatency => {
                 let mut clients = document["clients"].as_object()?.iter();
                 let (program, _) = clients.find(|(_, client)| !client["program"]["delivery"].is_null())?;
-                Some(format!("/steps/{step}={}", self.setting.with_other_latency().step(program)?))
+                Some(format!("/steps/{step}={}", self.setting.with_other_latency().step(program)?.to_json()))
             }
         }
     }

@@ -1,12 +1,14 @@
 //! The scenario of `highwater test` for each seed: a cluster, the input, the program, and a few faults.
 
 use account::FinalState;
+use scenario::Duration;
+use scenario::fault::{Action, GeneratedStep, Hosts, InterceptRule, RequestAction, Skew, Times, Until};
 use serde_json::{Value, json};
 use world::rng::derive;
 
 use super::share;
-use super::writer::FaultWriter;
-use crate::faults::FaultKind;
+use super::writer::{FaultWriter, duration};
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::LONG_OUTAGE_SECONDS;
 use crate::faults::target::Target;
@@ -23,7 +25,7 @@ use crate::setup::{ReferenceRun, Setup};
 const REFERENCE_SECONDS: f64 = 8.0;
 /// The error of the clients' clocks in a survey: 25 h, 7 min and 11 s, which changes every part of a date and a time.
 /// They are behind, since brokers refuse messages from the future.
-const SURVEY_CLOCK: &str = "-90431s";
+const SURVEY_CLOCK: Skew = Skew::Behind(Duration::from_secs(90_431));
 /// A long run gets the processor time of `--cpu-limit` for each this many episodes.
 const EPISODES_PER_CPU_LIMIT: usize = 3;
 /// The input after the last fault lasts at least this many seconds, and has at least this many messages.
@@ -35,8 +37,8 @@ const CPU_LIMITS_PER_LONG_OUTAGE: usize = 2;
 impl Setup {
     /// Returns the scenario with these episodes.
     pub fn document(&self, episodes: &[Episode]) -> Value {
-        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
-        let feeds = self.feeds(self.reference.map_or(has(FaultKind::Backlog), |run| run.has_backlog));
+        let has = |kind: ServiceFaultKind| episodes.iter().any(|episode| episode.has(kind));
+        let feeds = self.feeds(self.reference.map_or(has(ServiceFaultKind::Backlog), |run| run.has_backlog));
         let mut topics = self.observed.topics.clone();
         let mut clients = self.input_clients(&feeds, episodes, &mut topics);
         clients[&self.options.name] = self.program(&feeds);
@@ -51,8 +53,10 @@ impl Setup {
         }
         // The program must also cope with the input after the last fault. One without input needs time to finish.
         let last_inputs = if self.reference.is_some() { 0.0 } else { LAST_INPUTS };
-        let last_wait = seconds(LAST_SECONDS.max(last_inputs / self.input_rate()).ceil());
-        steps.push(json!({ "wait": if self.options.has_input() { last_wait.as_str() } else { "15s" } }));
+        let last_wait = duration(LAST_SECONDS.max(last_inputs / self.input_rate()).ceil());
+        steps.push(
+            Action::Wait(if self.options.has_input() { last_wait } else { Duration::from_secs(15) }).into(),
+        );
         let partitions = self.setting.partitions.unwrap_or(self.options.partitions);
         let assignment = |topic: &str| -> Vec<[u32; 3]> {
             let replicas = |partition| [0, 1, 2].map(|replica| 1 + (partition + replica) % 3);
@@ -65,7 +69,7 @@ impl Setup {
             "cluster": { "brokers": BROKERS.len(), "config": cluster_config(partitions) },
             "topics": topics,
             "clients": clients,
-            "steps": steps,
+            "steps": Vec::from_iter(steps.iter().map(GeneratedStep::to_json)),
             "finally": { "restore": true, "within": seconds(self.time_to_catch_up(episodes)) },
         });
         // Some faults harm messages on purpose. The program's `delivery` says which harm is its own fault.
@@ -76,7 +80,7 @@ impl Setup {
                 (episodes.len() / EPISODES_PER_CPU_LIMIT).max(1) + long_ones * CPU_LIMITS_PER_LONG_OUTAGE;
             document["cpu_limit"] = seconds(self.options.cpu_limit * shares as f64).into();
         }
-        if has(FaultKind::BrokerDown) {
+        if has(ServiceFaultKind::BrokerDown) {
             document["finally"]["leave_down"] = true.into();
         }
         if self.options.fails_on_loss {
@@ -110,55 +114,53 @@ impl Setup {
     }
 
     /// Returns the steps before the first fault.
-    pub fn opening_steps(&self, episodes: &[Episode]) -> Vec<Value> {
+    pub fn opening_steps(&self, episodes: &[Episode]) -> Vec<GeneratedStep> {
         let mut writer = FaultWriter::new(self, derive(0, "test/warm-up"));
         writer.steps.extend(self.setting.step(&self.options.name));
         if self.has_share_group() {
             writer.configure_share_groups();
         }
-        writer.steps.extend(self.start_of_program(episodes));
+        writer.steps.extend(self.start_of_program(episodes).into_iter().map(GeneratedStep::from));
         if !self.options.warms_up {
             return writer.steps;
         }
         writer.await_reading();
         // Other instances and consumers may still be joining.
-        writer.wait("5s");
-        writer.steps.extend(self.feeds(false).iter().map(|feed| json!({ "start": feed.name })));
+        writer.wait(Duration::from_secs(5));
+        writer.steps.extend(self.feeds(false).iter().map(start));
         if self.reference.is_none() {
-            writer.wait(&seconds(1.0 + FEW_INPUTS / self.input_rate()));
+            writer.wait(duration(1.0 + FEW_INPUTS / self.input_rate()));
             let wait = writer.commit_wait();
             writer.await_request("commit", &Target::Commits(None).apis(), wait);
             // An automatic commit of every instance falls into this time.
-            writer.wait("6s");
+            writer.wait(Duration::from_secs(6));
         }
         writer.steps
     }
 
-    fn reference_steps(&self, run: ReferenceRun, feeds: &[Feed]) -> Vec<Value> {
+    fn reference_steps(&self, run: ReferenceRun, feeds: &[Feed]) -> Vec<GeneratedStep> {
         let mut writer = FaultWriter::new(self, derive(0, "test/reference"));
         let (backlogs, steady): (Vec<&Feed>, Vec<&Feed>) = feeds.iter().partition(|feed| feed.index % 2 == 1);
-        let mut start_backlogs: Vec<Value> =
-            backlogs.iter().map(|feed| json!({ "start": feed.name })).collect();
+        let mut start_backlogs: Vec<GeneratedStep> = backlogs.iter().copied().map(start).collect();
         if run.is_reordered && self.options.consumes() {
             // Only the producers are delayed, so the program meets no fault.
-            let names: Vec<&String> = feeds.iter().map(|feed| &feed.name).collect();
-            let delay = json!({ "delay": seconds((FEW_INPUTS / self.usual_rate()).min(4.0)) });
+            let producers = Hosts::list(feeds.iter().map(|feed| &feed.name));
+            let delay = RequestAction::Delay(duration((FEW_INPUTS / self.usual_rate()).min(4.0)));
+            let next = InterceptRule::next("Produce", producers, delay);
             writer.intercept(
                 "late-input",
-                json!({ "api": "Produce", "from": names, "to": BROKERS[0], "times": "always", "do": delay }),
+                InterceptRule { to: Some(BROKERS[0].into()), times: Times::Always, ..next },
             );
             writer.steps.append(&mut start_backlogs);
         }
         if self.options.consumes() {
-            let reads = json!({ "client": self.options.name, "received": { "at_least": 1 } });
-            writer
-                .steps
-                .push(json!({ "expect": reads, "within": seconds(self.start_wait()), "optional": true }));
+            let reads = Until::Received { client: self.options.name.clone() };
+            writer.push(Action::Await(reads, duration(self.start_wait())));
         } else {
             writer.await_reading();
         }
         if self.observed.count.is_none() {
-            writer.wait(&seconds(REFERENCE_SECONDS.max(FEW_INPUTS / self.usual_rate())));
+            writer.wait(duration(REFERENCE_SECONDS.max(FEW_INPUTS / self.usual_rate())));
         }
         if !run.awaits.is_empty() {
             writer.await_request("awaited", run.awaits, MAX_INTERVAL);
@@ -170,20 +172,21 @@ impl Setup {
     }
 
     /// Returns a step that waits until a feed with a count has sent everything.
-    fn await_input(&self, feed: &Feed) -> Option<Value> {
-        let count = feed.count?;
-        let duration = f64::from(count) / self.usual_rate();
-        Some(match feed.source {
+    fn await_input(&self, feed: &Feed) -> Option<GeneratedStep> {
+        let at_least = feed.count?;
+        let client = feed.name.clone();
+        let sending = f64::from(at_least) / self.usual_rate();
+        let wait = match feed.source {
             Source::Topic(_) => {
-                let is_done = json!({ "client": feed.name, "acked": { "at_least": count } });
-                json!({ "expect": is_done, "within": seconds(duration + 120.0), "optional": !self.options.same_state })
+                let wait = if self.options.same_state { Action::ExpectWithin } else { Action::Await };
+                wait(Until::Acked { client, at_least }, duration(sending + 120.0))
             }
+            // A slow service holds its client back.
             Source::Requests(_) => {
-                let is_done = json!({ "client": feed.name, "sent": { "at_least": count } });
-                // A slow service holds its client back.
-                json!({ "expect": is_done, "within": seconds(4.0 * duration + 120.0), "optional": true })
+                Action::Await(Until::Sent { client, at_least }, duration(4.0 * sending + 120.0))
             }
-        })
+        };
+        Some(wait.into())
     }
 
     /// Returns the steady feed of each source, with an even index, and perhaps its backlog, with the next one.
@@ -311,9 +314,13 @@ fn cluster_config(partitions: u32) -> Value {
     })
 }
 
+fn start(feed: &Feed) -> GeneratedStep {
+    Action::Start(Hosts::from(&feed.name)).into()
+}
+
 fn shift_clocks(document: &mut Value) {
     let clients = document["clients"].as_object().into_iter().flatten();
     let shifts: Vec<Value> =
-        clients.map(|(name, _)| json!({ "clock": { "node": name, "step": SURVEY_CLOCK } })).collect();
+        clients.map(|(name, _)| Action::Clock(name.into(), SURVEY_CLOCK).to_json()).collect();
     document["steps"].as_array_mut().expect("a scenario has steps").splice(0..0, shifts);
 }

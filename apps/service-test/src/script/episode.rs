@@ -1,17 +1,18 @@
 //! Writes the steps of an episode, in which the phases of its faults interleave.
 
-use serde_json::Value;
+use scenario::Duration;
+use scenario::fault::GeneratedStep;
 
 use super::writer::{FaultWriter, REQUEST_WAIT};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::setup::Setup;
 
 /// The steps of an episode.
 #[derive(Clone, Debug)]
 pub struct Script {
-    pub steps: Vec<Value>,
+    pub steps: Vec<GeneratedStep>,
     /// The number of steps that only wait until the program works.
     pub preamble: usize,
     /// For each fault, the position of its intercept. A fault without one always fires.
@@ -28,7 +29,7 @@ impl Episode {
         if setup.options.has_input() && !self.meets_start() {
             writer.await_reading();
             if self.shift_ms > 0 {
-                writer.wait(&format!("{}ms", self.shift_ms));
+                writer.wait(Duration::from_millis(self.shift_ms));
             }
         }
         let preamble = writer.steps.len();
@@ -38,7 +39,7 @@ impl Episode {
         };
 
         let mut steps = writer.steps;
-        steps[0]["section"] = match self.kinds().all(FaultKind::is_named) {
+        steps[0].section = match self.kinds().all(ServiceFaultKind::is_named) {
             true => format!("{}: {}", self.describe(), self.details()).into(),
             false => self.describe().into(),
         };
@@ -83,7 +84,11 @@ impl Episode {
 }
 
 /// The fault is armed first, because its cause may lead to a single request. The cause lasts until the fault is over.
-fn write_nested(writer: &mut FaultWriter<'_>, cause: &Fault, fault: &Fault) -> Vec<Option<usize>> {
+fn write_nested(
+    writer: &mut FaultWriter<'_>,
+    cause: &ServiceFault,
+    fault: &ServiceFault,
+) -> Vec<Option<usize>> {
     let outer = intercept_name(0);
     let inner = intercept_name(1);
     let trigger = writer.arm(fault, &inner);
@@ -115,9 +120,9 @@ mod tests {
     use crate::faults::point::Point;
     use crate::setup::tests::setup;
 
-    fn aimed(api: Api, outcome: Outcome, extent: Extent) -> Fault {
+    fn aimed(api: Api, outcome: Outcome, extent: Extent) -> ServiceFault {
         let point = Point { api, from: "billing".to_owned(), to: None, topic: None };
-        Fault { skip: 1, extent, wait: 12.5, ..Fault::at(point, outcome) }
+        ServiceFault { skip: 1, extent, wait: 12.5, ..ServiceFault::at(point, outcome) }
     }
 
     #[test]
@@ -126,8 +131,10 @@ mod tests {
         for api in [Api::Kafka(ApiKey::Produce), Api::FileWrite] {
             let point = Point { api, from: "billing".to_owned(), to: None, topic: None };
             for outcome in point.outcomes([ErrorCode::REQUEST_TIMED_OUT].into_iter()) {
-                let faults =
-                    vec![setup.named_fault(FaultKind::Restart, 0), aimed(api, outcome, Extent::Times(1))];
+                let faults = vec![
+                    setup.named_fault(ServiceFaultKind::Restart, 0),
+                    aimed(api, outcome, Extent::Times(1)),
+                ];
                 let text = setup.document(&[Episode::new(faults, false, (1, 0))]).to_string();
                 let file =
                     scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{outcome:?}: {e}"));
@@ -141,11 +148,11 @@ mod tests {
         let setup = setup("--from a --to b").unwrap();
         let faults = vec![
             aimed(Api::Kafka(ApiKey::Produce), Outcome::LostResponse, Extent::Seconds(7)),
-            setup.named_fault(FaultKind::Restart, 0),
+            setup.named_fault(ServiceFaultKind::Restart, 0),
             aimed(Api::Kafka(ApiKey::JoinGroup), Outcome::LostRequest, Extent::Times(1)),
         ];
         let script = Episode::new(faults, true, (1, 0)).script(&setup);
-        let verb = |step: &Value| step.as_object().unwrap().keys().next().unwrap().clone();
+        let verb = |step: &GeneratedStep| step.to_json().as_object().unwrap().keys().next().unwrap().clone();
         let verbs = script.steps.iter().map(verb).collect::<Vec<_>>().join(" ");
         assert_eq!(verbs, "intercept expect intercept stop wait kill start wait release expect release");
         assert_eq!(script.triggers, [Some(0), None, Some(2)]);

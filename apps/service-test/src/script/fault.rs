@@ -1,15 +1,17 @@
 //! Writes the steps of any fault, in phases that can interleave with those of another: it is armed, strikes, lasts and ends.
 
-use serde_json::{Value, json};
+use scenario::Duration;
+use scenario::condition::Reaction;
+use scenario::fault::{Action, Fault, Hosts, InterceptRule, Lookups, RequestAction, Times, Until};
+use wire::ErrorCode;
 use world::intercept::Api;
 
 use super::intercept::{LATENESS, PAUSE};
-use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT};
-use crate::faults::FaultKind;
-use crate::faults::fault::{Ending, Extent, Fault};
+use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT, duration};
+use crate::faults::ServiceFaultKind;
+use crate::faults::fault::{Ending, Extent, ServiceFault};
 use crate::faults::outcome::Outcome;
 use crate::faults::target::Target;
-use crate::json::{extend, one_or_list, seconds};
 use crate::options::names::{BACKLOG, BROKERS, numbered};
 
 /// The time for which input goes on in a long outage, in seconds. More would only lengthen the backlog after it.
@@ -18,7 +20,7 @@ const LONG_OUTAGE_INPUT: f64 = 3.0;
 /// so that the kill meets a program that is still retrying.
 const LONGEST_HOLD: f64 = 25.0;
 /// The time for a relay to mark a held result as sent.
-const RELAY_TIME: &str = "7s";
+const RELAY_TIME: Duration = Duration::from_secs(7);
 /// The longest time in which a batch gathers, in seconds. Heartbeats may wait behind the held fetches.
 const LONGEST_GATHERING: f64 = 5.0;
 /// A commit counts as early once its result has been missing for a second.
@@ -29,7 +31,7 @@ const GATHERING: &str = "gathering";
 
 impl FaultWriter<'_> {
     /// Arms a fault and lets it strike. Returns the position of its intercept.
-    pub fn begin(&mut self, fault: &Fault, name: &str) -> Option<usize> {
+    pub fn begin(&mut self, fault: &ServiceFault, name: &str) -> Option<usize> {
         if !fault.target.is_request() || fault.target.route().is_some() && !self.meets_start {
             self.await_first_write();
         }
@@ -37,10 +39,8 @@ impl FaultWriter<'_> {
             && let Some(api) = self.rare_request_to(dependency)
         {
             // The outage could fall between two requests, so it begins with the next one.
-            self.intercept(
-                name,
-                json!({ "api": api.name(), "from": self.workers(), "to": dependency, "do": "hold" }),
-            );
+            let hold = InterceptRule::next(api.name(), self.workers(), RequestAction::Hold);
+            self.intercept(name, InterceptRule { to: Some(dependency.into()), ..hold });
             self.await_hit(name, self.patience(&[api], self.setup.within()));
             self.disturb(fault, name);
             self.release(name);
@@ -68,7 +68,7 @@ impl FaultWriter<'_> {
         (self.patience(&[api], 0.0) > REQUEST_WAIT || !observed.rhythm.has_any(&[api])).then_some(api)
     }
 
-    fn begin_long_outage(&mut self, fault: &Fault, name: &str) -> Option<usize> {
+    fn begin_long_outage(&mut self, fault: &ServiceFault, name: &str) -> Option<usize> {
         // The first input of the outage comes alone. A program that retries each input of a batch for minutes would
         // exceed `max.poll.interval.ms`, and so could not commit the inputs that it has dropped.
         let interval = 1.0 / self.setup.input_rate();
@@ -76,59 +76,60 @@ impl FaultWriter<'_> {
         let trigger = self.arm(fault, name);
         self.disturb(fault, name);
         self.resume_input();
-        self.wait(&seconds(interval));
+        self.wait(duration(interval));
         self.hold_input();
 
         self.resume_input();
         self.await_first_hit(fault, name);
-        self.wait(&seconds(LONG_OUTAGE_INPUT.max(2.0 * interval)));
+        self.wait(duration(LONG_OUTAGE_INPUT.max(2.0 * interval)));
         self.hold_input();
         trigger
     }
 
     /// Holds the program's fetches until each key has two more inputs.
     fn gather_batch(&mut self) {
-        self.intercept(GATHERING, json!({ "api": self.fetches(), "times": "always", "do": "hold" }));
-        self.wait(&seconds(LONGEST_GATHERING.min(2.0 * self.time_for_all_keys())));
+        let hold = self.own_request(&self.fetches(), RequestAction::Hold);
+        self.intercept(GATHERING, InterceptRule { times: Times::Always, ..hold });
+        self.wait(duration(LONGEST_GATHERING.min(2.0 * self.time_for_all_keys())));
         self.release(GATHERING);
     }
 
-    pub fn strike(&mut self, fault: &Fault, name: &str) {
+    pub fn strike(&mut self, fault: &ServiceFault, name: &str) {
         self.await_first_hit(fault, name);
         self.disturb(fault, name);
     }
 
-    fn await_first_hit(&mut self, fault: &Fault, name: &str) {
+    fn await_first_hit(&mut self, fault: &ServiceFault, name: &str) {
         if fault.target.is_request() {
             self.await_hit(name, self.wait_for_hit(fault));
         }
     }
 
     /// Writes the part of an outcome that no intercept brings about.
-    fn disturb(&mut self, fault: &Fault, name: &str) {
+    fn disturb(&mut self, fault: &ServiceFault, name: &str) {
         let victim = self.victim(&fault.target, name);
         match fault.outcome {
-            Outcome::Crash => self.steps.push(json!({ "kill": victim })),
+            Outcome::Crash | Outcome::Frozen | Outcome::Unreachable => {
+                self.inject(&self.host_fault(fault.outcome, victim));
+            }
             // The stop cancels the restart that would follow the kill.
-            Outcome::Down => self.steps.extend([json!({ "kill": victim }), json!({ "stop": victim })]),
-            Outcome::Frozen => self.steps.push(json!({ "pause": victim })),
-            Outcome::Unreachable => {
-                let workers = self.setup.options.workers().map(|name| json!(name));
-                let clients = one_or_list(workers.filter(|name| *name != victim));
-                self.steps.push(json!({ "cut": { "between": [clients, victim] } }));
+            Outcome::Down => {
+                self.inject(&Fault::Kill(victim.clone()));
+                self.inject(&self.host_fault(fault.outcome, victim));
             }
             Outcome::UnknownHost => {
-                self.set_name_fault("unknown", &victim);
+                self.inject(&self.host_fault(fault.outcome, victim.clone()));
                 // Only a new connection needs a name.
-                self.steps.push(json!({ "reset": { "between": [self.workers(), victim] } }));
+                self.push(Action::Reset([self.workers(), victim]));
             }
-            Outcome::Restart => self.restart(&fault.target, &victim),
-            Outcome::LeaderLoss => self.lose_leader(name, &victim),
+            Outcome::Restart => self.restart(&fault.target, victim),
+            Outcome::LeaderLoss => self.lose_leader(name, victim),
             Outcome::FailsInFlight => self.fail_in_flight(fault, name),
             Outcome::LateJoin => self.join_late(),
             Outcome::Backlog => {
-                let sources = 0..self.setup.options.from.len();
-                self.steps.extend(sources.map(|index| json!({ "start": numbered(BACKLOG, index) })));
+                for index in 0..self.setup.options.from.len() {
+                    self.push(Action::Start(numbered(BACKLOG, index).into()));
+                }
             }
             Outcome::SecondInstance => self.second_instance(),
             Outcome::OffsetGaps => self.offset_gaps(),
@@ -137,11 +138,30 @@ impl FaultWriter<'_> {
         }
     }
 
+    /// Returns the fault that an outcome is for a broker or a dependency.
+    fn host_fault(&self, outcome: Outcome, victim: Hosts) -> Fault {
+        let workers = self.setup.options.workers().map(Hosts::from);
+        match outcome {
+            Outcome::Crash => Fault::Kill(victim),
+            Outcome::Down => Fault::Stop { processes: victim, waits: true },
+            Outcome::Frozen => Fault::Pause(victim),
+            Outcome::Unreachable => {
+                let clients = Hosts::one_or_list(workers.filter(|worker| *worker != victim));
+                Fault::Cut([clients, victim])
+            }
+            Outcome::UnknownHost => Fault::UnknownHost(Lookups {
+                at: Some(Hosts::list(workers)),
+                of: Some(Hosts::list([victim])),
+            }),
+            _ => unreachable!("{outcome:?} is not the fault of one host"),
+        }
+    }
+
     /// Lets a fault last for its extent.
-    pub fn last(&mut self, fault: &Fault, name: &str) {
+    pub fn last(&mut self, fault: &ServiceFault, name: &str) {
         match (fault.outcome, fault.extent) {
             (Outcome::FailsInFlight, _) => {}
-            (_, Extent::Seconds(seconds)) => self.wait(&format!("{seconds}s")),
+            (_, Extent::Seconds(seconds)) => self.wait(Duration::from_secs(seconds.into())),
             (_, Extent::BetweenMs(shortest, longest)) => self.wait_between(shortest.into(), longest.into()),
             (_, Extent::UntilCommitted) => self.await_early_commit(),
             (_, Extent::UntilGivenUp) => self.await_giving_up(fault.ending),
@@ -149,7 +169,7 @@ impl FaultWriter<'_> {
                 self.await_hits(name, times.into(), self.patience(&fault.target.apis(), REQUEST_WAIT));
             }
             (Outcome::Delay | Outcome::Overtaken, _) => self.wait(LATENESS),
-            (Outcome::Rebalancing, _) => self.wait("3s"),
+            (Outcome::Rebalancing, _) => self.wait(Duration::from_secs(3)),
             (Outcome::Pause, _) => self.wait(PAUSE),
             _ => {}
         }
@@ -160,33 +180,41 @@ impl FaultWriter<'_> {
         if !self.setup.options.dependencies.all.is_empty() {
             self.wait(RELAY_TIME);
         }
-        self.await_reaction(&["commits_early", "exits"], self.patience(&COMMITS, LONGEST_HOLD));
+        self.await_reaction(
+            &[Reaction::CommitsEarly, Reaction::Exits],
+            self.patience(&COMMITS, LONGEST_HOLD),
+        );
     }
 
     fn await_giving_up(&mut self, ending: Ending) {
         self.hold_input();
         // The second exit is that of a process which has started during the outage. Further ones would only cost time.
-        let exits = if ending == Ending::None { "exits_twice" } else { "exits" };
-        self.await_reaction(&[exits, "finishes"], self.longest_outage);
+        let exits = if ending == Ending::None { Reaction::ExitsTwice } else { Reaction::Exits };
+        self.await_reaction(&[exits, Reaction::Finishes], self.longest_outage);
     }
 
-    fn await_reaction(&mut self, reactions: &[&str], within: f64) {
-        let reacts = json!({ "client": self.setup.options.name, "reacts": reactions });
-        let within = seconds(within.min(self.longest_outage).ceil());
-        self.steps.push(json!({ "expect": reacts, "within": within, "optional": true }));
+    fn await_reaction(&mut self, reactions: &[Reaction], within: f64) {
+        let reacts = Until::Reacts { client: self.setup.options.name.clone(), reactions: reactions.to_vec() };
+        self.push(Action::Await(reacts, duration(within.min(self.longest_outage).ceil())));
     }
 
     /// Lets the ending meet the program, ends the fault, and restores what it has stopped.
-    pub fn end(&mut self, fault: &Fault, name: &str) {
+    pub fn end(&mut self, fault: &ServiceFault, name: &str) {
         // A program without input would do its work again after a restart.
         let may_restart = self.setup.options.has_input();
-        let instance =
-            matches!(fault.ending, Ending::Kill | Ending::Stop).then(|| self.affected_instance(fault, name));
+        let mut stopped = None;
         match fault.ending {
-            Ending::Kill if may_restart => self.steps.push(json!({ "kill": instance })),
+            Ending::Kill => {
+                let instance = self.affected_instance(fault, name);
+                if may_restart {
+                    self.inject(&Fault::Kill(instance));
+                }
+            }
             Ending::Stop => {
-                self.steps.push(json!({ "stop": instance, "wait": false }));
-                self.wait("2s");
+                let instance = self.affected_instance(fault, name);
+                self.terminate(instance.clone());
+                self.wait(Duration::from_secs(2));
+                stopped = Some(instance);
             }
             Ending::Rebalance => {
                 let rebalance = self.setup.rebalance();
@@ -196,9 +224,9 @@ impl FaultWriter<'_> {
             }
             Ending::DeferredKill => {
                 self.early_commit_probe = Some(self.steps.len());
-                self.await_reaction(&["commits_early"], PROBE_SECONDS);
+                self.await_reaction(&[Reaction::CommitsEarly], PROBE_SECONDS);
             }
-            Ending::Kill | Ending::None => {}
+            Ending::None => {}
         }
 
         if fault.target.is_request() && !matches!(fault.outcome, Outcome::LeaderLoss | Outcome::FailsInFlight)
@@ -210,12 +238,12 @@ impl FaultWriter<'_> {
         if self.may_kill_worker(fault) {
             self.await_dependency();
         }
-        if let Some(instance) = instance.filter(|_| fault.ending == Ending::Stop && may_restart) {
-            self.start_after_grace(&instance);
+        if let Some(instance) = stopped.filter(|_| may_restart) {
+            self.start_after_grace(instance);
         }
     }
 
-    fn restore(&mut self, fault: &Fault, name: &str) {
+    fn restore(&mut self, fault: &ServiceFault, name: &str) {
         use Outcome::*;
         let victim = self.victim(&fault.target, name);
         match (fault.outcome, &fault.target) {
@@ -227,7 +255,7 @@ impl FaultWriter<'_> {
                 self.start_broker("brokers");
             }
             (Down, _) => {
-                self.steps.push(json!({ "start": victim }));
+                self.push(self.host_fault(Down, victim).repair());
                 self.await_dependency();
             }
             (DatabaseKillBefore | DatabaseKillAfter, _) => self.await_dependency(),
@@ -235,108 +263,104 @@ impl FaultWriter<'_> {
             (Stop, Target::Point(point)) => {
                 // If no instance has got the signal, none is killed without a grace period either.
                 self.wait(GRACE);
-                self.steps.push(json!({ "stop": point.from, "wait": false }));
-                self.start_after_grace(&json!(point.from));
+                self.terminate(&point.from);
+                self.start_after_grace(Hosts::from(&point.from));
             }
-            (Frozen, _) => self.steps.push(json!({ "resume": victim })),
-            (Unreachable, _) => self.steps.push(json!({ "heal": "all" })),
-            (UnknownHost, _) => self.set_name_fault("none", &victim),
+            (Frozen | Unreachable | UnknownHost, _) => {
+                self.push(self.host_fault(fault.outcome, victim).repair())
+            }
             _ => {}
         }
     }
 
     /// Returns the process that a target is, or that has got the request which its intercept has hit.
-    fn victim(&mut self, target: &Target, name: &str) -> Value {
+    fn victim(&mut self, target: &Target, name: &str) -> Hosts {
         match target {
-            Target::Dependency(dependency) => json!(dependency),
-            Target::AnyBroker => json!(self.drawn_broker(name)),
-            Target::Leader(topic) => json!({ "leader_of": format!("{topic}-0") }),
-            Target::Brokers => json!("brokers"),
-            _ => json!({ "receiver_of": name }),
+            Target::Dependency(dependency) => dependency.into(),
+            Target::AnyBroker => self.drawn_broker(name).into(),
+            Target::Leader(topic) => Hosts::LeaderOf(format!("{topic}-0")),
+            Target::Brokers => "brokers".into(),
+            _ => Hosts::ReceiverOf(name.to_owned()),
         }
     }
 
     /// Returns the instance whose request a fault has hit, or else any.
-    fn affected_instance(&mut self, fault: &Fault, name: &str) -> Value {
+    fn affected_instance(&mut self, fault: &ServiceFault, name: &str) -> Hosts {
         let is_one_of_several =
             self.setup.instances > 1 && fault.target.is_request() && !self.may_hit_worker(fault);
         if is_one_of_several || self.may_kill_worker(fault) {
-            json!({ "sender_of": name })
+            Hosts::SenderOf(name.to_owned())
         } else {
-            json!(self.instance())
+            self.instance().into()
         }
     }
 
     /// Returns true if the request can be that of a command which works for the program, such as a relay.
-    fn may_hit_worker(&self, fault: &Fault) -> bool {
+    fn may_hit_worker(&self, fault: &ServiceFault) -> bool {
         fault.target.is_own_request() && self.setup.senders_of(&fault.target) != [&self.setup.options.name]
     }
 
     /// A held result is lost only if the process that holds it is killed.
-    fn may_kill_worker(&self, fault: &Fault) -> bool {
+    fn may_kill_worker(&self, fault: &ServiceFault) -> bool {
         let holds_result = matches!(fault.extent, Extent::UntilCommitted | Extent::UntilGivenUp);
         fault.ending == Ending::Kill
             && holds_result
             && self.may_hit_worker(fault)
-            && !self.setup.skips(FaultKind::DependencyKill)
+            && !self.setup.skips(ServiceFaultKind::DependencyKill)
     }
 
-    fn set_name_fault(&mut self, fault: &str, broker: &Value) {
-        let clients = Vec::from_iter(self.setup.options.workers());
-        self.steps.push(json!({ "names": { "fault": fault, "of": [broker], "at": clients } }));
-    }
-
-    fn restart(&mut self, target: &Target, victim: &Value) {
+    fn restart(&mut self, target: &Target, victim: Hosts) {
         match target {
             Target::Program => {
-                let instance = json!(self.instance());
-                self.steps.push(json!({ "stop": instance, "wait": false }));
-                self.start_after_grace(&instance);
+                let instance = self.instance();
+                self.terminate(&instance);
+                self.start_after_grace(instance.into());
             }
             Target::Brokers => {
                 for broker in BROKERS {
-                    self.steps.push(json!({ "stop": broker }));
+                    self.inject(&Fault::Stop { processes: broker.into(), waits: true });
                     self.start_broker(broker);
                 }
             }
-            _ => self.steps.push(json!({ "stop": victim })),
+            _ => self.inject(&Fault::Stop { processes: victim, waits: true }),
         }
     }
 
     /// The writes are held until the cut, because the cut also stalls the input.
-    fn lose_leader(&mut self, name: &str, leader: &Value) {
-        self.steps.push(json!({ "cut": { "between": [leader, "brokers"] } }));
+    fn lose_leader(&mut self, name: &str, leader: Hosts) {
+        let cut = Fault::Cut([leader.clone(), "brokers".into()]);
+        self.inject(&cut);
         self.release(name);
         self.wait_between(500, 2000);
-        self.steps.push(json!({ "kill": leader }));
+        self.inject(&Fault::Kill(leader));
         if self.setup.options.is_live {
             // The proxies of real nodes would still deliver the leader's last responses to its followers.
             self.wait(FAILOVER);
         }
-        self.steps.push(json!({ "heal": "all" }));
+        self.push(cut.repair());
     }
 
     /// The first write on each connection is held, so that others queue up behind it. The next ones of those then fail.
-    fn fail_in_flight(&mut self, fault: &Fault, name: &str) {
+    fn fail_in_flight(&mut self, fault: &ServiceFault, name: &str) {
         const QUEUED: &str = "queued";
-        self.wait("2s");
+        self.wait(Duration::from_secs(2));
 
         let times = if let Extent::Times(times) = fault.extent { times } else { 1 };
-        let mut intercept = self.conditions(&fault.target);
-        extend(&mut intercept, json!({ "times": times, "do": { "error": "NOT_LEADER_OR_FOLLOWER" } }));
-        self.intercept(QUEUED, intercept);
+        let error = RequestAction::Error(vec![ErrorCode::NOT_LEADER_OR_FOLLOWER]);
+        let next = self.next_request(&fault.target, error);
+        self.intercept(QUEUED, InterceptRule { times: Times::Count(times.into()), ..next });
         self.release(name);
 
         self.await_hit(QUEUED, self.wait_for_hit(fault));
-        self.wait("1s");
+        self.wait(Duration::from_secs(1));
         self.release(QUEUED);
     }
 
     /// Stops an instance and starts it later. As the first fault of a run, it has not joined by then.
     fn join_late(&mut self) {
         let instance = self.instance();
-        self.steps.push(json!({ "stop": instance, "wait": false }));
+        self.terminate(&instance);
         self.await_reading();
-        self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
+        self.kill_and_start(instance.into());
     }
 }

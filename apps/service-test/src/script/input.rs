@@ -1,13 +1,14 @@
 //! Writes the clients that send a run's input, and the circumstances that are normal in production: the gaps of
 //! transactions, tombstones, and a second instance.
 
+use scenario::Duration;
+use scenario::fault::{Action, Fault, Until};
 use serde_json::{Value, json};
 
-use super::writer::{FaultWriter, GRACE, READING};
-use crate::faults::FaultKind;
+use super::writer::{FaultWriter, GRACE, READING, duration};
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::json::{extend, seconds};
-use crate::options::http::CALLER;
+use crate::json::extend;
 use crate::options::names::{TOMBSTONES, UPSTREAM, numbered};
 use crate::options::part::{Draft, Feed, Source};
 use crate::setup::Setup;
@@ -19,16 +20,16 @@ const TRANSACTION_SECONDS: f64 = 0.25;
 /// Kafka's longest timeout of a transaction. With it, no fault aborts input that `read_uncommitted` has already read.
 const UPSTREAM_TIMEOUT_MS: u64 = 900_000;
 /// The time in which the first transactions are committed. A program that then starts finds a marker at the end of a log.
-const FIRST_TRANSACTIONS: &str = "2s";
+const FIRST_TRANSACTIONS: Duration = Duration::from_secs(2);
 
 /// Several tombstones are sent, so that one falls between other inputs of a batch.
 const TOMBSTONE_COUNT: u32 = 4;
 const TOMBSTONE_RATE: &str = "3/s";
 /// The time in which an exit ends the run. A restarted program would only meet the same tombstone again.
-const TOMBSTONE_TIME: &str = "3s";
+const TOMBSTONE_TIME: Duration = Duration::from_secs(3);
 
 /// The time in which a second instance usually gets partitions: the first one learns of it with its next heartbeat.
-const JOIN_TIME: &str = "5s";
+const JOIN_TIME: Duration = Duration::from_secs(5);
 /// The further wait for that, in seconds. If the first instance exits at the rebalance, its session of 45 s must end.
 const LATE_JOIN_SECONDS: f64 = 50.0;
 /// A second instance may exit at a rebalance. With more starts than this, it cannot run beside the first.
@@ -36,7 +37,7 @@ const MAX_STARTS_OF_SECOND: u32 = 3;
 /// The least time for which both instances work, in seconds. It outlasts an automatic commit.
 const OVERLAP_SECONDS: f64 = 6.0;
 
-fn has(episodes: &[Episode], kind: FaultKind) -> bool {
+fn has(episodes: &[Episode], kind: ServiceFaultKind) -> bool {
     episodes.iter().any(|episode| episode.has(kind))
 }
 
@@ -68,13 +69,13 @@ impl Setup {
     }
 
     fn upstream(&self, feed: &Feed, episodes: &[Episode]) -> Option<Upstream> {
-        if has(episodes, FaultKind::AbortedInput) {
+        if has(episodes, ServiceFaultKind::AbortedInput) {
             let config = json!({ "auto.offset.reset": "earliest" });
             let settings =
                 json!({ "transaction_size": 10, "abort_every": 3, "restart": "1s", "config": config });
             return Some(Upstream::new(feed.source_index, settings));
         }
-        if !has(episodes, FaultKind::OffsetGaps) {
+        if !has(episodes, ServiceFaultKind::OffsetGaps) {
             return None;
         }
 
@@ -92,12 +93,12 @@ impl Setup {
     }
 
     /// Returns the steps that start the program. There are none if all its instances start with the run.
-    pub(super) fn start_of_program(&self, episodes: &[Episode]) -> Vec<Value> {
-        let start = json!({ "start": self.options.name });
-        if has(episodes, FaultKind::SecondInstance) {
-            vec![json!({ "start": self.instance_name(1) })]
-        } else if has(episodes, FaultKind::OffsetGaps) && !self.options.warms_up {
-            vec![json!({ "wait": FIRST_TRANSACTIONS }), start]
+    pub(super) fn start_of_program(&self, episodes: &[Episode]) -> Vec<Action> {
+        let start = Action::Start(self.options.name.as_str().into());
+        if has(episodes, ServiceFaultKind::SecondInstance) {
+            vec![Action::Start(self.instance_name(1).into())]
+        } else if has(episodes, ServiceFaultKind::OffsetGaps) && !self.options.warms_up {
+            vec![Action::Wait(FIRST_TRANSACTIONS), start]
         } else {
             Vec::from_iter(self.has_share_group().then_some(start))
         }
@@ -109,7 +110,7 @@ impl Setup {
             draft.program()["start"] = "later".into();
         }
 
-        let has_second = has(episodes, FaultKind::SecondInstance);
+        let has_second = has(episodes, ServiceFaultKind::SecondInstance);
         if has_second {
             draft.program()["instances"] = 2.into();
         }
@@ -118,7 +119,7 @@ impl Setup {
             draft.program()["shared_ids"] = "fail".into();
         }
 
-        if has(episodes, FaultKind::Tombstone) {
+        if has(episodes, ServiceFaultKind::Tombstone) {
             for (feed, mut producer) in self.tombstone_feeds() {
                 let steady = &draft.document["clients"][&feed.name]["producer"];
                 for key in ["topic", "key_format", "key_schema"] {
@@ -163,47 +164,44 @@ impl Upstream {
 impl FaultWriter<'_> {
     /// The whole run has gaps, so this only waits until every partition has one.
     pub(super) fn offset_gaps(&mut self) {
-        self.wait(&seconds(self.time_for_all_keys()));
+        self.wait(duration(self.time_for_all_keys()));
     }
 
     pub(super) fn tombstone(&mut self) {
         for (feed, _) in self.setup.tombstone_feeds() {
-            self.steps.push(json!({ "start": numbered(TOMBSTONES, feed.source_index) }));
+            self.push(Action::Start(numbered(TOMBSTONES, feed.source_index).into()));
         }
-        let keeps_running = json!({ "client": self.setup.options.name, "reacts": { "not": "exits" } });
-        self.steps.push(json!({ "expect": keeps_running, "for": TOMBSTONE_TIME }));
+        let keeps_running = Until::NoExit { client: self.setup.options.name.clone() };
+        self.push(Action::ExpectFor(keeps_running, TOMBSTONE_TIME));
     }
 
     /// It is the second instance that leaves, so that partitions return to a process which has had them before.
     pub(super) fn second_instance(&mut self) {
         let second = self.setup.instance_name(2);
-        let keeps_running = json!({ "client": second, "starts": { "at_most": MAX_STARTS_OF_SECOND } });
-        self.steps.push(json!({ "start": second }));
-        self.steps.push(json!({ "expect": keeps_running, "for": JOIN_TIME }));
+        let keeps_running = Until::StartsAtMost { client: second.clone(), starts: MAX_STARTS_OF_SECOND };
+        self.push(Action::Start(second.as_str().into()));
+        self.push(Action::ExpectFor(keeps_running.clone(), JOIN_TIME));
 
         // A standby gets no input, so this wait may be in vain.
         let late_join = LATE_JOIN_SECONDS + self.setup.observed.pace.start + self.time_for_all_keys();
         self.await_input_of(&second, late_join.ceil());
-        self.steps.push(json!({ "expect": keeps_running }));
-        self.wait(&seconds(OVERLAP_SECONDS.max(self.time_for_all_keys())));
+        self.push(Action::Expect(keeps_running));
+        self.wait(duration(OVERLAP_SECONDS.max(self.time_for_all_keys())));
 
-        self.steps.push(json!({ "stop": second, "wait": false }));
+        self.terminate(&second);
         // With `--same-state`, input lasts until shortly after the last such wait. Stale state shows only with more.
         self.await_input_of(&self.setup.instance_name(1), 1.0);
         self.wait(GRACE);
-        self.steps.push(json!({ "kill": second }));
+        self.inject(&Fault::Kill(second.into()));
     }
 
     fn await_input_of(&mut self, instance: &str, within: f64) {
         if self.setup.options.consumes() {
-            let reads = json!({ "client": instance, "received": { "at_least": 1 } });
-            self.steps.push(json!({ "expect": reads, "within": seconds(within), "optional": true }));
+            self.push(Action::Await(Until::Received { client: instance.to_owned() }, duration(within)));
             return;
         }
 
-        let request =
-            json!({ "api": "HttpRequest", "from": CALLER, "to": instance, "do": { "delay": "1ms" } });
-        self.intercept(READING, request);
+        self.notice_call(instance);
         self.await_hit(READING, within);
         self.release(READING);
     }

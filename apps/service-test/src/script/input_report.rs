@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use account::plain::counted;
 use account::{ProgramReport, ProgramWarning, RunReport, StepReport};
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::setup::Setup;
 
 impl Setup {
     pub fn complete_report(&self, episodes: &[Episode], report: &mut RunReport) {
-        let has = |kind: FaultKind| episodes.iter().any(|episode| episode.has(kind));
+        let has = |kind: ServiceFaultKind| episodes.iter().any(|episode| episode.has(kind));
         let name = &self.options.name;
 
         // The only required steps of these faults are those that end the run when the program exits.
-        let has_exited = (has(FaultKind::Tombstone) || has(FaultKind::SecondInstance))
+        let has_exited = (has(ServiceFaultKind::Tombstone) || has(ServiceFaultKind::SecondInstance))
             && report.steps.iter().any(StepReport::fails_run);
         let Some(program) = report.programs.get_mut(name) else { return };
         if let Some(crash) = program.crashes.last().filter(|_| has_exited) {
@@ -23,10 +23,10 @@ impl Setup {
         }
 
         // The transactions are the test's own, and none of them aborts.
-        if has(FaultKind::OffsetGaps) && !has(FaultKind::AbortedInput) {
+        if has(ServiceFaultKind::OffsetGaps) && !has(ServiceFaultKind::AbortedInput) {
             program.warnings.retain(|warning| warning.name != "read-uncommitted");
         }
-        if has(FaultKind::SecondInstance) {
+        if has(ServiceFaultKind::SecondInstance) {
             let warning = self.same_work(program);
             program.warnings.extend(warning);
         }

@@ -1,66 +1,63 @@
 //! Writes the intercept with which a fault waits for its requests.
 
-use serde_json::{Value, json};
+use scenario::Duration;
+use scenario::fault::{AfterDrop, Hosts, InterceptRule, Party, RequestAction, Times, When};
 
-use super::writer::{COMMIT_WAIT, FaultWriter, REQUEST_WAIT, api_names};
-use crate::faults::fault::{Extent, Fault};
+use super::writer::{COMMIT_WAIT, FaultWriter, NOTICE, REQUEST_WAIT, api_names};
+use crate::faults::fault::{Extent, ServiceFault};
 use crate::faults::outcome::Outcome;
 use crate::faults::target::Target;
-use crate::json::{extend, one_or_list};
 
 /// Bounds the cost of a lasting fault for a client that retries without a pause.
-const MAX_HITS: u32 = 200;
+const MAX_HITS: u64 = 200;
 /// Longer than a consumer's session.
-pub const PAUSE: &str = "50s";
+pub const PAUSE: Duration = Duration::from_secs(50);
 /// Long enough for later transactions to overtake a commit, and for a relay to poll meanwhile.
-pub const LATENESS: &str = "2s";
+pub const LATENESS: Duration = Duration::from_secs(2);
 
 impl FaultWriter<'_> {
     /// Starts the intercept of a fault, and returns the position of that step. The fault of a process has none.
-    pub fn arm(&mut self, fault: &Fault, name: &str) -> Option<usize> {
+    pub fn arm(&mut self, fault: &ServiceFault, name: &str) -> Option<usize> {
         if !fault.target.is_request() {
             return None;
         }
 
-        let mut intercept = self.conditions(&fault.target);
         // A program without input that ends at its first write would leave nothing to check.
         let spares_first = !self.setup.options.has_input()
             && matches!(fault.target, Target::Writes(_))
             && !fault.outcome.errors().is_empty();
-        let skip = fault.skip.max(spares_first.into());
-        if skip > 0 {
-            intercept["skip"] = skip.into();
-        }
-        if let Some(times) = times(fault) {
-            intercept["times"] = times;
-        }
-        extend(&mut intercept, action(fault));
+        let skip = u64::from(fault.skip).max(spares_first.into());
+        let after_drop = match fault.outcome {
+            Outcome::Silence => AfterDrop::Silence,
+            Outcome::Unanswered => AfterDrop::LastingSilence,
+            _ => AfterDrop::Close,
+        };
 
-        self.intercept(name, intercept);
+        let next = self.next_request(&fault.target, action(fault));
+        self.intercept(name, InterceptRule { skip, times: times(fault), after_drop, ..next });
         Some(self.steps.len() - 1)
     }
 
-    /// Returns the keys of an intercept that select a target's requests.
-    pub fn conditions(&self, target: &Target) -> Value {
+    /// Returns a rule for the next of a target's requests.
+    pub fn next_request(&self, target: &Target, action: RequestAction) -> InterceptRule {
         let from = match target {
             Target::InputWrites => {
-                one_or_list(self.setup.feeds(false).into_iter().map(|feed| json!(feed.name)))
+                Hosts::one_or_list(self.setup.feeds(false).into_iter().map(|feed| feed.name))
             }
-            _ => one_or_list(self.setup.senders_of(target).into_iter().map(Value::from)),
+            _ => Hosts::one_or_list(self.setup.senders_of(target)),
         };
         let to = if *target == Target::Served { Some(&self.setup.options.name) } else { target.receiver() };
 
-        let mut conditions = json!({ "api": api_names(&self.setup.apis_of(target)), "from": from });
-        for (key, name) in [("to", to), ("topic", target.topic()), ("group", target.group())] {
-            if let Some(name) = name {
-                conditions[key] = name.as_str().into();
-            }
+        InterceptRule {
+            to: to.map(Hosts::from),
+            topic: target.topic().cloned(),
+            group: target.group().cloned(),
+            ..InterceptRule::next_of(api_names(&self.setup.apis_of(target)), from, action)
         }
-        conditions
     }
 
     /// Returns the longest wait for a fault's first hit, which comes after the skipped calls.
-    pub fn wait_for_hit(&self, fault: &Fault) -> f64 {
+    pub fn wait_for_hit(&self, fault: &ServiceFault) -> f64 {
         let usual = match fault.target {
             Target::Point(_) => 0.0,
             Target::Writes(_) if self.setup.options.consumes() => REQUEST_WAIT,
@@ -74,55 +71,54 @@ impl FaultWriter<'_> {
     }
 }
 
-/// Returns the key `times`, unless the intercept has one hit.
-fn times(fault: &Fault) -> Option<Value> {
+fn times(fault: &ServiceFault) -> Times {
     match fault.extent {
         // These hold all writes until the next step.
-        _ if matches!(fault.outcome, Outcome::LeaderLoss | Outcome::FailsInFlight) => Some("always".into()),
-        Extent::Times(times) => (times > 1).then(|| times.into()),
-        _ if !fault.outcome.can_repeat() => None,
+        _ if matches!(fault.outcome, Outcome::LeaderLoss | Outcome::FailsInFlight) => Times::Always,
+        Extent::Times(times) => Times::Count(times.max(1).into()),
+        _ if !fault.outcome.can_repeat() => Times::Count(1),
         // A database's request has no retry that an intercept could recognise.
-        Extent::UntilCommitted => fault.target.route().is_none().then(|| "retries".into()),
-        _ if fault.point().is_some() || fault.outcome.sqlstate().is_some() => Some(MAX_HITS.into()),
-        _ => Some("always".into()),
+        Extent::UntilCommitted if fault.target.route().is_some() => Times::Count(1),
+        Extent::UntilCommitted => Times::Retries,
+        _ if fault.point().is_some() || fault.outcome.sqlstate().is_some() => Times::Count(MAX_HITS),
+        _ => Times::Always,
     }
 }
 
-/// Returns the key `do`, and perhaps `close`.
-fn action(fault: &Fault) -> Value {
+fn action(fault: &ServiceFault) -> RequestAction {
     use Outcome::*;
+    use Party::{Receiver, Sender};
     let is_served = fault.target == Target::Served;
-    let action = match fault.outcome {
-        Silence => return json!({ "do": "drop_request", "close": false }),
-        Unanswered => return json!({ "do": "drop_request", "close": "never" }),
-        LostRequest => json!("drop_request"),
-        LostResponse => json!("drop_response"),
-        Delay => json!({ "delay": "1500ms" }),
-        Overtaken => json!({ "delay": LATENESS }),
-        SlowResponse => json!({ "delay_response": LATENESS }),
-        Timeout => json!("hold_response"),
-        Held | LeaderLoss | FailsInFlight => json!("hold"),
+    match fault.outcome {
+        Silence | Unanswered | LostRequest => RequestAction::DropRequest,
+        LostResponse => RequestAction::DropResponse,
+        Delay => RequestAction::Delay(Duration::from_millis(1500)),
+        Overtaken => RequestAction::Delay(LATENESS),
+        SlowResponse => RequestAction::DelayResponse(LATENESS),
+        Timeout => RequestAction::HoldResponse,
+        Held | LeaderLoss | FailsInFlight => RequestAction::Hold,
         Error(_) | PartitionUnavailable | Rebalancing | OutdatedMember => {
-            json!({ "error": one_or_list(fault.outcome.errors().into_iter().map(|code| json!(code.name()))) })
+            RequestAction::Error(fault.outcome.errors())
         }
         Unavailable | TooManyRequests | ServerError | BadGateway => {
-            json!({ "status": fault.outcome.status() })
+            RequestAction::Status(fault.outcome.status().expect("these outcomes are statuses"))
         }
-        Deadlock | SerializationFailure => json!({ "sqlstate": fault.outcome.sqlstate() }),
-        KillAfter if is_served => json!({ "kill": "receiver", "when": "answered" }),
-        Pause if is_served => json!({ "pause": "receiver", "when": "answered", "for": PAUSE }),
-        KillBefore => json!({ "kill": "sender" }),
-        KillAfter => json!({ "kill": "sender", "when": "after" }),
-        Stop => json!({ "stop": "sender" }),
-        Pause => json!({ "pause": "sender", "for": PAUSE }),
-        BrokerKillBefore | BrokerDown | DatabaseKillBefore => json!({ "kill": "receiver" }),
-        BrokerKillAfter | DatabaseKillAfter => json!({ "kill": "receiver", "when": "after" }),
+        Deadlock | SerializationFailure => {
+            RequestAction::SqlState(fault.outcome.sqlstate().expect("these outcomes are errors of SQL"))
+        }
+        KillAfter if is_served => RequestAction::Kill(Receiver, When::Answered),
+        Pause if is_served => RequestAction::Pause(Receiver, When::Answered, PAUSE),
+        KillBefore => RequestAction::Kill(Sender, When::Before),
+        KillAfter => RequestAction::Kill(Sender, When::After),
+        Stop => RequestAction::Stop(Sender, When::Before),
+        Pause => RequestAction::Pause(Sender, When::Before, PAUSE),
+        BrokerKillBefore | BrokerDown | DatabaseKillBefore => RequestAction::Kill(Receiver, When::Before),
+        BrokerKillAfter | DatabaseKillAfter => RequestAction::Kill(Receiver, When::After),
         // The intercept only finds the broker.
-        Crash | Restart | UnknownHost => json!({ "delay": "1ms" }),
+        Crash | Restart | UnknownHost => NOTICE,
         Down | Frozen | Unreachable | LateJoin | SecondInstance | Backlog | AbortedTransactions
         | OffsetGaps | Tombstone => {
             unreachable!("the table has no row with {:?} at a request", fault.outcome)
         }
-    };
-    json!({ "do": action })
+    }
 }

@@ -2,6 +2,7 @@
 //!
 //! The duration of a lock and the limit on deliveries keep Kafka's defaults, since a program can lose inputs to them.
 
+use scenario::fault::{Action, ToolRun};
 use scenario::text::shell_quote;
 use serde_json::{Value, json};
 
@@ -46,7 +47,9 @@ impl FaultWriter<'_> {
         let config = GROUP_CONFIG.join(",");
         for group in &self.setup.observed.share_groups {
             let entity = format!("--entity-type groups --entity-name {}", shell_quote(group));
-            self.steps.push(json!({ "command": format!("{tool} --alter {entity} --add-config {config}") }));
+            self.push(Action::Command(ToolRun::new(format!(
+                "{tool} --alter {entity} --add-config {config}"
+            ))));
         }
     }
 }

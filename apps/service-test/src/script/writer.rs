@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use scenario::Duration;
+use scenario::fault::{Action, Fault, GeneratedStep, Hosts, InterceptRule, RequestAction, Until};
 use wire::ApiKey;
 use world::intercept::Api;
 use world::rng::{SimRng, derive};
 
 use crate::faults::fault::LONG_OUTAGE_SECONDS;
-use crate::json::{one_or_list, seconds};
 use crate::options::dependencies::DOWN_SECONDS;
 use crate::options::http::CALLER;
 use crate::options::names::BROKERS;
@@ -22,14 +22,17 @@ pub const COMMIT_WAIT: f64 = 65.0;
 /// The longest wait for a request that a working program sends all the time.
 pub const REQUEST_WAIT: f64 = 10.0;
 /// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
-pub const FAILOVER: &str = "7s";
+pub const FAILOVER: Duration = Duration::from_secs(7);
 pub const COMMITS: [Api; 3] =
     [Api::Kafka(ApiKey::OffsetCommit), Api::Kafka(ApiKey::ShareAcknowledge), Api::Kafka(ApiKey::EndTxn)];
 pub const WRITES: [Api; 1] = [Api::Kafka(ApiKey::Produce)];
 /// The time from SIGTERM to SIGKILL, as in `docker stop`.
-pub const GRACE: &str = "10s";
+pub const GRACE: Duration = Duration::from_secs(10);
 /// Longer than a program usually waits for its batch to fill.
-const BATCH_GAP: &str = "2s";
+const BATCH_GAP: Duration = Duration::from_secs(2);
+
+/// The action of an intercept that only notices a request.
+pub const NOTICE: RequestAction = RequestAction::Delay(Duration::from_millis(1));
 
 /// The intercepts that only wait for the program to work.
 pub const READING: &str = "reading";
@@ -39,7 +42,7 @@ pub const WORKING: &str = "working";
 pub struct FaultWriter<'a> {
     pub setup: &'a Setup,
     pub rng: SimRng,
-    pub steps: Vec<Value>,
+    pub steps: Vec<GeneratedStep>,
     /// True if the faults must be ready before the program's first request.
     pub meets_start: bool,
     /// The limit of a fault that lasts until the program gives up, in seconds.
@@ -75,88 +78,100 @@ impl<'a> FaultWriter<'a> {
         if self.setup.options.http.request.is_some() {
             return self.await_serving();
         }
-        self.intercept(READING, json!({ "api": self.fetches(), "do": { "delay": "1ms" } }));
+        self.intercept(READING, self.own_request(&self.fetches(), NOTICE));
         self.await_hit(READING, self.setup.start_wait());
         self.wait_between(500, 3000);
     }
 
     /// Waits until the program accepts requests, and then for a random time.
     fn await_serving(&mut self) {
-        let program = &self.setup.options.name;
-        self.intercept(
-            READING,
-            json!({ "api": "HttpRequest", "from": CALLER, "to": program, "do": { "delay": "1ms" } }),
-        );
+        self.notice_call(&self.setup.options.name);
         self.await_hit(READING, self.setup.start_wait());
         // A service may listen long before it works. If it never does, the first run must say so soon.
         if self.setup.reference.is_none() {
-            let accepts = json!({ "client": CALLER, "acked": { "at_least": 1 } });
-            self.steps.push(
-                json!({ "expect": accepts, "within": seconds(self.setup.start_wait()), "optional": true }),
-            );
+            let accepts = Until::Acked { client: CALLER.to_owned(), at_least: 1 };
+            self.push(Action::Await(accepts, duration(self.setup.start_wait())));
         }
         self.wait_between(500, 3000);
+    }
+
+    /// Starts the intercept [`READING`] for the next HTTP request that a program or an instance gets.
+    pub fn notice_call(&mut self, receiver: &str) {
+        let call = InterceptRule::next(Api::HttpRequest.name(), CALLER, NOTICE);
+        self.intercept(READING, InterceptRule { to: Some(receiver.into()), ..call });
     }
 
     /// Waits until a program without input has begun its work.
     pub fn await_first_write(&mut self) {
         if !self.setup.options.has_input() {
-            self.intercept(WORKING, json!({ "api": ["Produce", "Fetch"], "do": { "delay": "1ms" } }));
+            let traffic = [ApiKey::Produce, ApiKey::Fetch].map(Api::Kafka);
+            self.intercept(WORKING, self.own_request(&traffic, NOTICE));
             self.await_hit(WORKING, COMMIT_WAIT);
         }
     }
 
     /// Waits for the next request of these APIs.
     pub fn await_request(&mut self, name: &str, apis: &[Api], within: f64) {
-        let apis = api_names(&self.setup.with_counterparts(apis.to_vec()));
-        self.intercept(name, json!({ "api": apis, "do": { "delay": "1ms" } }));
+        let apis = self.setup.with_counterparts(apis.to_vec());
+        self.intercept(name, self.own_request(&apis, NOTICE));
         self.await_hit(name, within);
         self.release(name);
     }
 
     /// Waits until a killed dependency has been restarted, so that the next fault finds it running.
     pub fn await_dependency(&mut self) {
-        self.wait(&format!("{}s", DOWN_SECONDS + 1));
+        self.wait(Duration::from_secs(u64::from(DOWN_SECONDS) + 1));
     }
 
     /// Stops the input, and lets the program take what was sent.
     pub fn hold_input(&mut self) {
         // A test of the final state has a fixed number of inputs.
         if !self.setup.options.same_state && !std::mem::replace(&mut self.holds_input, true) {
-            self.signal_feeds("stop", "pause");
+            self.steps.extend(self.held_feeds().iter().flat_map(Fault::steps));
             self.wait(BATCH_GAP);
         }
     }
 
     pub fn resume_input(&mut self) {
         if std::mem::take(&mut self.holds_input) {
-            // After a start, an HTTP client would send its first requests again.
-            self.signal_feeds("start", "resume");
+            self.held_feeds().iter().for_each(|fault| self.push(fault.repair()));
         }
     }
 
-    fn signal_feeds(&mut self, for_producer: &str, for_http_client: &str) {
-        let step = |feed: &Feed| match feed.source {
-            Source::Topic(_) => json!({ for_producer: feed.name }),
-            Source::Requests(_) => json!({ for_http_client: feed.name }),
+    fn held_feeds(&self) -> Vec<Fault> {
+        let hold = |feed: Feed| match feed.source {
+            Source::Topic(_) => Fault::Stop { processes: feed.name.into(), waits: true },
+            // After a start, an HTTP client would send its first requests again.
+            Source::Requests(_) => Fault::Pause(feed.name.into()),
         };
-        self.steps.extend(self.setup.feeds(false).iter().map(step));
+        self.setup.feeds(false).into_iter().map(hold).collect()
     }
 
-    pub fn start_after_grace(&mut self, instance: &Value) {
+    /// Sends SIGTERM, and does not wait for the exit.
+    pub fn terminate(&mut self, instance: impl Into<Hosts>) {
+        self.inject(&Fault::Stop { processes: instance.into(), waits: false });
+    }
+
+    pub fn start_after_grace(&mut self, instance: Hosts) {
         self.wait(GRACE);
-        self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
+        self.kill_and_start(instance);
+    }
+
+    pub fn kill_and_start(&mut self, instance: Hosts) {
+        let kill = Fault::Kill(instance);
+        self.inject(&kill);
+        self.push(kill.repair());
     }
 
     /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
     pub fn start_broker(&mut self, broker: &str) {
-        self.steps.push(json!({ "start": broker }));
+        self.push(Action::Start(broker.into()));
         match self.setup.observed.written_topics.iter().chain(&self.setup.observed.topics).next() {
             Some(topic) => {
-                let in_sync = json!({ "topic": topic, "isr_size": BROKERS.len() });
-                self.steps.push(json!({ "expect": in_sync, "within": "30s", "optional": true }));
+                let in_sync = Until::TopicIsr { topic: topic.clone(), size: BROKERS.len() };
+                self.push(Action::Await(in_sync, Duration::from_secs(30)));
             }
-            None => self.wait("3s"),
+            None => self.wait(Duration::from_secs(3)),
         }
     }
 
@@ -171,12 +186,21 @@ impl<'a> FaultWriter<'a> {
         self.setup.observed.rhythm.wait(apis, self.setup.usual_rate() / self.setup.input_rate()).max(at_least)
     }
 
-    pub fn intercept(&mut self, name: &str, mut intercept: Value) {
-        if intercept.get("from").is_none() {
-            intercept["from"] = self.setup.options.name.as_str().into();
-        }
-        intercept["optional"] = true.into();
-        self.steps.push(json!({ "intercept": intercept, "as": name }));
+    pub fn push(&mut self, action: Action) {
+        self.steps.push(action.into());
+    }
+
+    pub fn inject(&mut self, fault: &Fault) {
+        self.steps.extend(fault.steps());
+    }
+
+    pub fn intercept(&mut self, name: &str, rule: InterceptRule) {
+        self.inject(&Fault::Intercept { name: name.to_owned(), rule });
+    }
+
+    /// Returns a rule for the program's next request of these APIs.
+    pub fn own_request(&self, apis: &[Api], action: RequestAction) -> InterceptRule {
+        InterceptRule::next_of(api_names(apis), &self.setup.options.name, action)
     }
 
     pub fn await_hit(&mut self, name: &str, within: f64) {
@@ -184,31 +208,31 @@ impl<'a> FaultWriter<'a> {
     }
 
     pub fn await_hits(&mut self, name: &str, count: u64, within: f64) {
-        let hits = json!({ "intercept": name, "hits": { "at_least": count } });
-        self.steps.push(json!({ "expect": hits, "within": seconds(within.ceil()), "optional": true }));
+        let hits = Until::Hits { intercept: name.to_owned(), at_least: count };
+        self.push(Action::Await(hits, duration(within.ceil())));
     }
 
     pub fn release(&mut self, name: &str) {
-        self.steps.push(json!({ "release": name }));
+        self.push(Action::Release(name.to_owned()));
     }
 
-    pub fn wait(&mut self, time: &str) {
-        self.steps.push(json!({ "wait": time }));
+    pub fn wait(&mut self, time: Duration) {
+        self.push(Action::Wait(time));
     }
 
     pub fn wait_between(&mut self, low_ms: u64, high_ms: u64) {
         let ms = low_ms + self.rng.below(high_ms - low_ms + 1);
-        self.wait(&format!("{ms}ms"));
+        self.wait(Duration::from_millis(ms));
     }
 
     // --- choices
 
-    pub fn fetches(&self) -> Value {
-        api_names(&self.setup.with_counterparts(vec![Api::Kafka(ApiKey::Fetch)]))
+    pub fn fetches(&self) -> Vec<Api> {
+        self.setup.with_counterparts(vec![Api::Kafka(ApiKey::Fetch)])
     }
 
-    pub fn workers(&self) -> Value {
-        one_or_list(self.setup.options.workers().map(|name| json!(name)))
+    pub fn workers(&self) -> Hosts {
+        Hosts::one_or_list(self.setup.options.workers())
     }
 
     /// Returns the broker of the fault with this name, and draws it at the first call.
@@ -225,6 +249,11 @@ impl<'a> FaultWriter<'a> {
     }
 }
 
-pub fn api_names(apis: &[Api]) -> Value {
-    one_or_list(apis.iter().map(|api| json!(api.name())))
+pub fn api_names(apis: &[Api]) -> Vec<&'static str> {
+    apis.iter().map(|api| api.name()).collect()
+}
+
+/// Rounds up to whole milliseconds.
+pub fn duration(seconds: f64) -> Duration {
+    Duration::from_millis((seconds * 1000.0).ceil() as u64)
 }

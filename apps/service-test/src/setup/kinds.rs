@@ -4,9 +4,9 @@ use world::rng::derive;
 
 use super::Setup;
 use super::targets::{NEEDS_INPUT, NEEDS_WRITES};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::{Extent, Fault};
+use crate::faults::fault::{Extent, ServiceFault};
 use crate::faults::outcome::Outcome;
 use crate::faults::point::Point;
 use crate::faults::table::{Class, Only, Row, rows_of};
@@ -20,7 +20,7 @@ pub const FORMS: u64 = 84;
 
 impl Setup {
     /// Returns the kinds of faults that the options select for the current places.
-    pub fn chosen_kinds(&self) -> Result<Vec<FaultKind>, OptionsError> {
+    pub fn chosen_kinds(&self) -> Result<Vec<ServiceFaultKind>, OptionsError> {
         let chosen = &self.options.chosen;
         // A service may write its dead letters only during another fault.
         let is_needed = |option: &&str| *option != NEEDS_WRITES || self.options.dead_letters.is_empty();
@@ -30,34 +30,35 @@ impl Setup {
             }
         }
 
-        let applies = |kind: FaultKind| {
+        let applies = |kind: ServiceFaultKind| {
             kind.missing_option(self).is_none() && (!kind.is_named() || !self.faults_of(kind).is_empty())
         };
-        let is_chosen = |kind: &FaultKind| chosen.contains(kind) || self.selects(*kind) && applies(*kind);
-        let kinds: Vec<FaultKind> = FaultKind::all().filter(is_chosen).collect();
+        let is_chosen =
+            |kind: &ServiceFaultKind| chosen.contains(kind) || self.selects(*kind) && applies(*kind);
+        let kinds: Vec<ServiceFaultKind> = ServiceFaultKind::all().filter(is_chosen).collect();
         if kinds.is_empty() { Err(OptionsError::NoFaults) } else { Ok(kinds) }
     }
 
     /// Returns true if the options ask for this kind, wherever the service has a target for it.
-    pub fn selects(&self, kind: FaultKind) -> bool {
+    pub fn selects(&self, kind: ServiceFaultKind) -> bool {
         let chosen = &self.options.chosen;
         if chosen.is_empty() { kind.is_default(self) && !self.skips(kind) } else { chosen.contains(&kind) }
     }
 
     /// Returns true if a service may fail under this kind by design, and the user has not asked for it.
-    pub fn is_advisory(&self, kind: FaultKind) -> bool {
-        matches!(kind, FaultKind::SecondInstance | FaultKind::Tombstone)
+    pub fn is_advisory(&self, kind: ServiceFaultKind) -> bool {
+        matches!(kind, ServiceFaultKind::SecondInstance | ServiceFaultKind::Tombstone)
             && !self.options.chosen.contains(&kind)
     }
 
     /// Returns true if this kind shares no run with ordinary faults, because its failure may be only an advisory.
-    pub fn runs_apart(&self, kind: FaultKind) -> bool {
-        matches!(kind, FaultKind::SecondInstance | FaultKind::Tombstone)
-            || kind == FaultKind::OffsetGaps && self.options.same_state
+    pub fn runs_apart(&self, kind: ServiceFaultKind) -> bool {
+        matches!(kind, ServiceFaultKind::SecondInstance | ServiceFaultKind::Tombstone)
+            || kind == ServiceFaultKind::OffsetGaps && self.options.same_state
     }
 
     /// Returns true if `--skip` names a kind that this fault resembles.
-    pub fn skips_like(&self, fault: &Fault) -> bool {
+    pub fn skips_like(&self, fault: &ServiceFault) -> bool {
         fault.resembles().iter().any(|kind| self.options.skipped.contains(kind))
     }
 
@@ -76,30 +77,33 @@ impl Setup {
     }
 
     /// Returns the faults of a row for this service, one for each target.
-    pub fn faults_in(&self, row: &Row) -> Vec<Fault> {
+    pub fn faults_in(&self, row: &Row) -> Vec<ServiceFault> {
         if !self.allows(row) || self.option_for(row.class).is_some() {
             return Vec::new();
         }
         self.targets(row.class)
             .into_iter()
-            .map(|target| Fault { in_batch: row.in_batch && self.options.consumes(), ..row.at(target) })
+            .map(|target| ServiceFault {
+                in_batch: row.in_batch && self.options.consumes(),
+                ..row.at(target)
+            })
             .filter(|it| !self.skips_like(it))
             .collect()
     }
 
     /// Returns the fault that makes the program's group rebalance.
-    pub fn rebalance(&self) -> Fault {
-        let row =
-            rows_of(FaultKind::Rebalance).find(|row| row.class == Class::Heartbeats && self.allows(row));
+    pub fn rebalance(&self) -> ServiceFault {
+        let row = rows_of(ServiceFaultKind::Rebalance)
+            .find(|row| row.class == Class::Heartbeats && self.allows(row));
         row.expect("each kind of group has a row").at(Target::Heartbeats(None))
     }
 
-    pub fn faults_of(&self, kind: FaultKind) -> Vec<Fault> {
+    pub fn faults_of(&self, kind: ServiceFaultKind) -> Vec<ServiceFault> {
         rows_of(kind).flat_map(|row| self.faults_in(row)).collect()
     }
 
     /// Returns one of the faults of a chosen kind. Consecutive forms go through all of them.
-    pub fn named_fault(&self, kind: FaultKind, form: u64) -> Fault {
+    pub fn named_fault(&self, kind: ServiceFaultKind, form: u64) -> ServiceFault {
         let mut faults = self.faults_of(kind);
         if faults.is_empty() {
             // No topic is known yet, so these aim at any write.
@@ -115,23 +119,23 @@ impl Setup {
         fault
     }
 
-    pub fn named_episode(&self, kind: FaultKind, form: u64, stream: (u64, usize)) -> Episode {
+    pub fn named_episode(&self, kind: ServiceFaultKind, form: u64, stream: (u64, usize)) -> Episode {
         Episode::new(vec![self.named_fault(kind, form)], false, stream)
     }
 
     /// Returns true if `--skip` names this kind, or one whose effect it can have.
-    pub fn skips(&self, kind: FaultKind) -> bool {
+    pub fn skips(&self, kind: ServiceFaultKind) -> bool {
         self.options.skipped.iter().any(|skipped| *skipped == kind || kind.overlaps().contains(skipped))
     }
 
-    pub fn named_kinds(&self) -> Vec<FaultKind> {
+    pub fn named_kinds(&self) -> Vec<ServiceFaultKind> {
         self.observed.kinds.iter().copied().filter(|kind| kind.is_named()).collect()
     }
 
     /// Returns true if the options let the search try an outcome at a point.
     pub fn tries(&self, point: &Point, outcome: Outcome) -> bool {
         self.observed.kinds.contains(&point.kind_of(outcome))
-            && !self.skips_like(&Fault::at(point.clone(), outcome))
+            && !self.skips_like(&ServiceFault::at(point.clone(), outcome))
             && !self.options.exclusions.iter().any(|it| it.covers(point, outcome))
     }
 
@@ -155,18 +159,22 @@ impl Setup {
         let mut kinds = vec![(first, round)];
         if round > 0 && self.options.has_input() && !self.runs_apart(first) {
             let second = named[rng.below(count) as usize];
-            let is_once_only =
-                matches!(second, FaultKind::KillAtStart | FaultKind::AbortedInput | FaultKind::Backlog);
+            let is_once_only = matches!(
+                second,
+                ServiceFaultKind::KillAtStart | ServiceFaultKind::AbortedInput | ServiceFaultKind::Backlog
+            );
             if !self.runs_apart(second) && (!is_once_only || second != first) {
-                kinds.insert(usize::from(second != FaultKind::KillAtStart), (second, rng.below(FORMS)));
+                kinds
+                    .insert(usize::from(second != ServiceFaultKind::KillAtStart), (second, rng.below(FORMS)));
             }
-            let can_start =
-                |(kind, _): &(FaultKind, u64)| !matches!(kind, FaultKind::Backlog | FaultKind::KillAtStart);
+            let can_start = |(kind, _): &(ServiceFaultKind, u64)| {
+                !matches!(kind, ServiceFaultKind::Backlog | ServiceFaultKind::KillAtStart)
+            };
             if round % 2 == 1
-                && self.observed.kinds.contains(&FaultKind::Backlog)
+                && self.observed.kinds.contains(&ServiceFaultKind::Backlog)
                 && kinds.iter().all(can_start)
             {
-                kinds.insert(0, (FaultKind::Backlog, 0));
+                kinds.insert(0, (ServiceFaultKind::Backlog, 0));
             }
         }
         kinds
@@ -177,10 +185,10 @@ impl Setup {
     }
 }
 
-impl FaultKind {
+impl ServiceFaultKind {
     /// Returns the option without which this kind cannot be injected.
     pub fn missing_option(self, setup: &Setup) -> Option<&'static str> {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         let options = &*setup.options;
         // A program without input would do its work again after a restart.
         let needs_input = self.kills_program() || matches!(self, LongOutage | StopAtRequest | PauseAtRequest);
@@ -215,13 +223,13 @@ impl FaultKind {
     pub fn is_default(self, setup: &Setup) -> bool {
         match self {
             // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
-            FaultKind::RejectedWrite | FaultKind::RejectedRequest
+            ServiceFaultKind::RejectedWrite | ServiceFaultKind::RejectedRequest
                 if setup.options.ordered && !setup.options.is_exactly_once() =>
             {
                 false
             }
             // Most libraries read aborted records by default, which is correct for topics without transactions.
-            FaultKind::AbortedInput
+            ServiceFaultKind::AbortedInput
                 if !setup.options.is_exactly_once() || setup.result_topics().next().is_none() =>
             {
                 false

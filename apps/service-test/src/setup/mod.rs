@@ -137,7 +137,7 @@ impl Setup {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::faults::FaultKind;
+    use crate::faults::ServiceFaultKind;
     use crate::faults::point::Exclusion;
     use std::path::Path;
 
@@ -198,7 +198,7 @@ pub(super) mod tests {
 
     #[test]
     fn faults_aim_at_the_requests_of_a_share_group() {
-        use FaultKind::*;
+        use ServiceFaultKind::*;
         for options in ["--from a --to b", "--from a --to b --instances 2 --warm-up"] {
             let mut setup = setup(options).unwrap();
             setup.observed.share_groups.insert("the team's workers".to_owned());
@@ -208,6 +208,7 @@ pub(super) mod tests {
             for kind in [KillAfterCommit, KillBeforeCommit, KillAtStart, FailedCommit, Rebalance, Pause] {
                 for form in 0..6 {
                     let steps = setup.named_episode(kind, form, (1, 0)).script(&setup).steps;
+                    let steps = Vec::from_iter(steps.iter().map(|step| step.to_json()));
                     let intercepts = Vec::from_iter(steps.iter().filter_map(|step| step.get("intercept")));
                     assert!(!intercepts.is_empty());
                     assert!(
@@ -222,7 +223,7 @@ pub(super) mod tests {
     }
 
     fn check_named_faults(setup: &Setup, options: &str) {
-        let first: Vec<FaultKind> = (1..=setup.named_kinds().len() as u64)
+        let first: Vec<ServiceFaultKind> = (1..=setup.named_kinds().len() as u64)
             .map(|seed| setup.named_episodes(seed)[0].faults[0].kind())
             .collect();
         assert_eq!(first, setup.named_kinds());

@@ -10,7 +10,7 @@ use super::model::Model;
 use super::pace::Pace;
 use super::rhythm::Rhythm;
 use super::usual::Usual;
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::options::part::{Sink, Source};
 use crate::options::{Options, without_repeats};
 
@@ -33,7 +33,7 @@ pub struct Observed {
     /// The topics of results that the program writes.
     pub written_topics: Vec<String>,
     /// The kinds of faults that apply to these places. Not empty.
-    pub kinds: Vec<FaultKind>,
+    pub kinds: Vec<ServiceFaultKind>,
     /// The calls that the service has made without faults, from when it had input.
     pub calls: Arc<[CensusEntry]>,
     pub expected: Expected,

@@ -1,10 +1,11 @@
 //! The parameters that are drawn for each seed: input rate, partition counts, network latency and thread delays.
 
+use scenario::fault::{Action, GeneratedStep, Links};
+use scenario::{DurationRange, LinkSettings};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use world::rng::SimRng;
 
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::options::part::{Draft, Part, Source};
 use crate::setup::Setup;
@@ -70,7 +71,7 @@ impl Setting {
             return Setting::default();
         }
         // A user who rules out a backlog does not want one from a higher rate.
-        let may_fall_behind = !setup.options.skipped.contains(&FaultKind::Backlog);
+        let may_fall_behind = !setup.options.skipped.contains(&ServiceFaultKind::Backlog);
         Setting {
             rate: rate.filter(|rate| setup.is_rate_free() && (may_fall_behind || *rate < setup.usual_rate())),
             partitions: partitions.filter(|_| !setup.options.same_state),
@@ -101,10 +102,6 @@ impl Setting {
         if is_valid { Ok(()) } else { Err("its rate or its number of partitions is out of range".to_owned()) }
     }
 
-    fn latency(&self) -> Option<String> {
-        self.latency_ms.map(|(least, greatest)| format!("{least}ms..{greatest}ms"))
-    }
-
     /// Returns what remains of the setting under the user's options, and after what the program has shown.
     pub fn within(self, setup: &Setup) -> Setting {
         let partitions = self.partitions.filter(|_| setup.varies_partitions());
@@ -127,8 +124,11 @@ impl Setting {
     ];
 
     /// Returns the step with which a run begins.
-    pub fn step(&self, program: &str) -> Option<Value> {
-        Some(json!({ "link": { "from": "brokers", "to": program, "latency": self.latency()? } }))
+    pub fn step(&self, program: &str) -> Option<GeneratedStep> {
+        let (least, greatest) = self.latency_ms?;
+        let latency = Some(DurationRange::millis(least.into(), greatest.into()));
+        let links = Links::both_ways(["brokers".into(), program.into()]);
+        Some(Action::Link(links, LinkSettings { latency, ..LinkSettings::default() }).into())
     }
 
     /// Returns a phrase for each part that is not the default.
@@ -138,7 +138,7 @@ impl Setting {
             self.partitions.map(|count| account::plain::counted(count.into(), "partition")),
             self.spreads_results
                 .then(|| format!("{} more partitions for results", Setting::FURTHER_PARTITIONS)),
-            self.latency().map(|latency| format!("a latency of {latency}")),
+            self.latency_ms.map(|(least, greatest)| format!("a latency of {least}ms..{greatest}ms")),
             self.holds_threads.then(|| "threads that are held back".to_owned()),
         ];
         parts.into_iter().flatten().collect()

@@ -7,7 +7,7 @@ use wire::ApiKey;
 use world::intercept::Api;
 
 use super::Setup;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::faults::table::Class;
 use crate::faults::target::{Route, Target};
 use crate::options::dependencies::Kind;
@@ -159,7 +159,7 @@ impl Setup {
     }
 
     /// Returns the times of the calls in a census that a fault could have hit.
-    pub fn chances(&self, fault: &Fault, census: &[CensusEntry]) -> Vec<f64> {
+    pub fn chances(&self, fault: &ServiceFault, census: &[CensusEntry]) -> Vec<f64> {
         let target = &fault.target;
         let apis = self.apis_of(target);
         let senders = self.senders_of(target);

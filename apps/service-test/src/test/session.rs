@@ -14,9 +14,9 @@ use super::gate::Gate;
 use super::search::Search;
 use super::shrink::{isolate, shrink};
 use super::{Listener, Test};
-use crate::faults::FaultKind;
+use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::faults::fault::Fault;
+use crate::faults::fault::ServiceFault;
 use crate::findings;
 use crate::planner::Planner;
 use crate::reference::Reference;
@@ -227,7 +227,7 @@ impl<'a> Session<'a> {
     fn save(&mut self, run: &Run) -> Option<SavedRun> {
         if Advisory::of(run).is_some() {
             // Most services fail at a tombstone, so their gates leave no files.
-            let is_worth_saving = self.is_new_advisory(run) && !run.has(FaultKind::Tombstone);
+            let is_worth_saving = self.is_new_advisory(run) && !run.has(ServiceFaultKind::Tombstone);
             return is_worth_saving.then(|| SavedRun::new(run, &self.test.executor));
         }
         if run.is_unfinished() {
@@ -364,5 +364,5 @@ fn crash_key(run: &Run, crash: &Crash) -> (String, bool) {
 }
 
 fn labels(run: &Run) -> BTreeSet<String> {
-    run.episodes.iter().flat_map(|episode| &episode.faults).map(Fault::label).collect()
+    run.episodes.iter().flat_map(|episode| &episode.faults).map(ServiceFault::label).collect()
 }

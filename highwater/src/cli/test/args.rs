@@ -13,7 +13,7 @@ use crate::cli::groups::seeds::{ManySeeds, Shard, Stopping, parse_budget};
 use crate::cli::help::short::hide_rare_options;
 use crate::cli::spelling;
 use crate::cli::up::passwords;
-use service_test::faults::FaultKind;
+use service_test::faults::ServiceFaultKind;
 use service_test::faults::point::Exclusion;
 use service_test::options::given::GivenOptions;
 
@@ -141,7 +141,7 @@ pub struct TestArgs {
     pub cpu_limit: f64,
     /// Inject only these kinds of faults; one of the search starts a search [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind(), help_heading = "Faults")]
-    pub faults: Vec<FaultKind>,
+    pub faults: Vec<ServiceFaultKind>,
     /// Do not inject these kinds of faults, nor other kinds that can have the same effect
     #[arg(
         long,
@@ -153,7 +153,7 @@ pub struct TestArgs {
         hide_possible_values = true,
         help_heading = "Faults"
     )]
-    pub skip: Vec<FaultKind>,
+    pub skip: Vec<ServiceFaultKind>,
     /// Search, but do not aim at these APIs, or only not with these errors, such as OffsetFetch:NOT_COORDINATOR
     ///
     /// Named faults are not affected. To get past one known bug, prefer an entry in highwater-accepted.json.
@@ -316,8 +316,8 @@ fn describe_for_test(arg: Arg) -> Arg {
     arg.help(summary).long_help(format!("{summary}\n\n{details}"))
 }
 
-fn fault_kind() -> impl TypedValueParser<Value = FaultKind> {
-    let kinds = FaultKind::all().map(|kind| PossibleValue::new(kind.name()).help(kind.about()));
+fn fault_kind() -> impl TypedValueParser<Value = ServiceFaultKind> {
+    let kinds = ServiceFaultKind::all().map(|kind| PossibleValue::new(kind.name()).help(kind.about()));
     spelling::listed(kinds).map(|name| name.parse().expect("the list has only names of kinds"))
 }
 
