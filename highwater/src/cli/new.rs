@@ -4,10 +4,13 @@ use std::fmt::Write as _;
 use std::io::{self, BufRead, IsTerminal, Write as _};
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
+use clap::builder::{PossibleValue, TypedValueParser};
 
 use super::out;
 use crate::write::Output;
+use scenario::Unsynced;
+use scenario::fault::{Action, Fault, Hosts};
 use scenario::text::quote_path;
 
 /// Options of `highwater new`.
@@ -23,33 +26,51 @@ pub struct NewArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=5))]
     pub controllers: Option<u8>,
     /// The fault to inject into the partition's leader [default: prompt, or kill]
-    #[arg(long, value_parser = super::spelling::one_of::<Fault>())]
-    pub fault: Option<Fault>,
+    #[arg(long, value_parser = starter_parser())]
+    pub fault: Option<Starter>,
 }
 
 /// A value of `--fault`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Fault {
-    /// Kill the process (kill -9)
-    Kill,
-    /// Shut the broker down gracefully (SIGTERM)
-    Stop,
-    /// Cut the power, losing data that is not yet on disk
-    PowerOff,
-    /// Freeze the process for a while (SIGSTOP)
-    Pause,
+#[derive(Clone, Copy, Debug)]
+pub struct Starter {
+    name: &'static str,
+    help: &'static str,
+    /// Completes the title.
+    phrase: &'static str,
+    fault: fn(Hosts) -> Fault,
 }
 
-impl Fault {
-    /// Returns the verb that injects the fault, the verb that heals it, and a phrase for the title.
-    fn words(self) -> (&'static str, &'static str, &'static str) {
-        match self {
-            Fault::Kill => ("kill", "start", "is killed"),
-            Fault::Stop => ("stop", "start", "is shut down"),
-            Fault::PowerOff => ("power_off", "start", "loses power"),
-            Fault::Pause => ("pause", "resume", "is paused"),
-        }
-    }
+/// The first is the default.
+const STARTERS: [Starter; 4] = [
+    Starter { name: "kill", help: "Kill the process (kill -9)", phrase: "is killed", fault: Fault::Kill },
+    Starter {
+        name: "stop",
+        help: "Shut the broker down gracefully (SIGTERM)",
+        phrase: "is shut down",
+        fault: |processes| Fault::Stop { processes, waits: true },
+    },
+    Starter {
+        name: "power-off",
+        help: "Cut the power, losing data that is not yet on disk",
+        phrase: "loses power",
+        fault: |nodes| Fault::PowerOff(nodes, Unsynced::ByChance),
+    },
+    Starter {
+        name: "pause",
+        help: "Freeze the process for a while (SIGSTOP)",
+        phrase: "is paused",
+        fault: Fault::Pause,
+    },
+];
+
+fn starter_named(name: &str) -> Result<Starter, String> {
+    let starter = STARTERS.into_iter().find(|starter| starter.name.eq_ignore_ascii_case(name));
+    starter.ok_or_else(|| "expected kill, stop, power-off or pause".to_owned())
+}
+
+fn starter_parser() -> impl TypedValueParser<Value = Starter> {
+    let values = STARTERS.map(|starter| PossibleValue::new(starter.name).help(starter.help));
+    super::spelling::listed(values).try_map(|name| starter_named(&name))
 }
 
 /// Writes the scenario. An existing file is not overwritten.
@@ -69,15 +90,15 @@ pub fn new(args: &NewArgs) -> Result<u8, String> {
 }
 
 /// Returns the number of brokers, the number of controllers, and the fault.
-fn choices(args: &NewArgs) -> Result<(u8, u8, Fault), String> {
+fn choices(args: &NewArgs) -> Result<(u8, u8, Starter), String> {
     let brokers = prompt("How many brokers? [3] ", args.brokers, 3, |text| parse_in_range(text, 2, 20))?;
     let controllers =
         prompt("How many controllers? [1] ", args.controllers, 1, |text| parse_in_range(text, 1, 5))?;
     let fault = prompt(
         "What happens to the leader: kill, stop, power-off or pause? [kill] ",
         args.fault,
-        Fault::Kill,
-        |text| Fault::from_str(text, true).map_err(|_| "expected kill, stop, power-off or pause".to_owned()),
+        STARTERS[0],
+        starter_named,
     )?;
     Ok((brokers, controllers, fault))
 }
@@ -116,9 +137,19 @@ fn prompt<T>(
     }
 }
 
+/// The file is laid out for a person to edit, so it takes only the verb from a step.
+fn verb(action: &Action) -> String {
+    let step = action.to_json();
+    step.as_object().and_then(|keys| keys.keys().next()).expect("a step begins with its verb").clone()
+}
+
 /// Returns the text of the scenario file.
-fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
-    let (inject, heal, phrase) = fault.words();
+fn scenario(brokers: u8, controllers: u8, starter: Starter) -> String {
+    let fault = (starter.fault)("victim".into());
+    let inject = verb(&fault.steps()[0].action);
+    let heal = verb(&fault.repair());
+    let phrase = starter.phrase;
+
     let replicas = brokers.min(3);
     let in_sync = replicas - 1;
     let mut text = String::new();

@@ -2,8 +2,8 @@
 
 use std::ffi::OsStr;
 
-use clap::builder::{EnumValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Arg, Command, ValueEnum};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, Command};
 
 /// A parser of words with hyphens that also accepts them with underscores.
 #[derive(Clone)]
@@ -26,10 +26,6 @@ impl<P: TypedValueParser> TypedValueParser for Hyphenated<P> {
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
         self.0.possible_values()
     }
-}
-
-pub fn one_of<T: ValueEnum + Send + Sync + 'static>() -> impl TypedValueParser<Value = T> {
-    Hyphenated(EnumValueParser::<T>::new())
 }
 
 pub fn listed(values: impl IntoIterator<Item = PossibleValue>) -> impl TypedValueParser<Value = String> {

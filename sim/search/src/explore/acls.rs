@@ -4,6 +4,7 @@
 //! progress. The user `guest` has random rights, which change during the run, and runs some commands.
 //! `AuthorizedAccess` checks what succeeds.
 
+use scenario::fault::{Action, ToolRun};
 use serde_json::{Map, Value, json};
 
 use super::commands::{self, SCRATCH_TOPIC};
@@ -125,11 +126,11 @@ fn add_steps(
         let (operation, topic) = (*rng.pick(&["Read", "Write", "All"]), *rng.pick(&[topic.as_str(), "'*'"]));
         let change =
             format!("kafka-acls {{B}} {change} User:{GUEST} --operation {operation} --topic {topic}");
-        let by_guest = json!({ "command": commands::line(generator, &template), "user": GUEST, "background": format!("guest-{number}") });
-        let by_admin =
-            json!({ "command": commands::line(generator, &change), "background": format!("acls-{number}") });
-        for step in [by_guest, by_admin] {
-            steps.insert(rng.below(steps.len() + 1), step);
+        let by_guest =
+            ToolRun::in_background(commands::line(generator, &template), format!("guest-{number}"));
+        let by_admin = ToolRun::in_background(commands::line(generator, &change), format!("acls-{number}"));
+        for run in [ToolRun { user: Some(GUEST), ..by_guest }, by_admin] {
+            steps.insert(rng.below(steps.len() + 1), Action::Command(run).to_json());
         }
     }
 }

@@ -4,6 +4,7 @@
 //! has no template here.
 
 use scenario::BROKER_PORT;
+use scenario::fault::{Action, ToolRun};
 use serde_json::{Value, json};
 use wire::sorted::SortedMap;
 
@@ -125,26 +126,26 @@ pub(crate) fn without_files(generator: &mut ScenarioGenerator) -> String {
 
 /// Returns a step that runs a command in the background. Its result is not checked, since a degraded cluster
 /// may reject it.
-pub fn step(generator: &mut ScenarioGenerator, name: &str) -> Value {
+pub fn step(generator: &mut ScenarioGenerator, name: &str) -> Action {
     if generator.rng().one_in(4) {
         return reassignment(generator, name);
     }
     let templates = templates(generator);
     let template = *generator.rng().pick(&templates);
-    let mut step = json!({ "command": line(generator, template), "background": name });
+    let mut run = ToolRun::in_background(line(generator, template), name);
     if template.contains("records.json") {
         let (topic, offset) = (generator.topic(), generator.rng().log_uniform(1, 200));
         let partition = json!({ "topic": topic, "partition": 0, "offset": offset });
-        step["files"] = json!({ "records.json": { "partitions": [partition], "version": 1 } });
+        run.file = Some(("records.json", json!({ "partitions": [partition], "version": 1 })));
     }
     if template.contains("console-producer") {
-        step["stdin"] = json!(["one", "two"]);
+        run.stdin = Some(vec!["one", "two"]);
     }
-    step
+    Action::Command(run)
 }
 
 /// Returns a step that starts or cancels a partition reassignment.
-fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Value {
+fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Action {
     let mut moved = SortedMap::new();
     for _ in 0..=generator.rng().below(3) {
         let (partition, brokers, count) =
@@ -161,15 +162,13 @@ fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Value {
     let moved: Vec<Value> = moved.collect();
     let action =
         *generator.rng().weighted(&[(6, "--execute"), (1, "--execute --throttle 1000000"), (2, "--cancel")]);
-    json!({
-        "command": line(generator, "kafka-reassign-partitions {B} --reassignment-json-file move.json ") + action,
-        "files": { "move.json": { "version": 1, "partitions": moved } },
-        "background": name,
-    })
+    let line = line(generator, "kafka-reassign-partitions {B} --reassignment-json-file move.json ") + action;
+    let file = Some(("move.json", json!({ "version": 1, "partitions": moved })));
+    Action::Command(ToolRun { file, ..ToolRun::in_background(line, name) })
 }
 
 /// Returns two command steps: a change, and the one that reverts it.
-pub(crate) fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Value; 2] {
+pub(crate) fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Action; 2] {
     let has_transactions = generator.clients.iter().any(|client| client.kind == "transactional");
     let has_feature = !generator.unavailable.contains(&TRANSACTION_VERSION);
     let lines = if has_feature && generator.rng().one_in(if has_transactions { 3 } else { 12 }) {
@@ -179,8 +178,8 @@ pub(crate) fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -
     };
     let [change, revert] = lines;
     [
-        json!({ "command": change, "background": format!("{name}-there") }),
-        json!({ "command": revert, "background": format!("{name}-back") }),
+        Action::Command(ToolRun::in_background(change, format!("{name}-there"))),
+        Action::Command(ToolRun::in_background(revert, format!("{name}-back"))),
     ]
 }
 

@@ -20,8 +20,9 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use account::{EntryKind, NodeChange};
+use scenario::fault::{Action, Hosts, Until};
 use scenario::{ClientKind, Duration, parse_step};
-use serde_json::{Value, json};
+use serde_json::Value;
 use sim::observer::group_history::GroupHistory;
 use sim::runner::ScenarioRunner;
 use sim::runner::environment::view::SimView;
@@ -71,16 +72,16 @@ enum Stage {
 /// A queued step, with the subject of its expectation.
 #[derive(Clone, Debug)]
 struct PendingStep {
-    step: Value,
+    step: Action,
     subject: Option<Subject>,
     /// The part of the deadline that remains after this step's wait, in nanoseconds.
     remaining: u64,
 }
 
 impl PendingStep {
-    fn expecting(condition: &Value, within: Duration, subject: Subject) -> PendingStep {
+    fn expecting(condition: Until, within: Duration, subject: Subject) -> PendingStep {
         let wait = within.0.min(MAX_STEP_WAIT);
-        let step = json!({ "expect": condition, "within": Duration(wait).to_string() });
+        let step = Action::ExpectWithin(condition, Duration(wait));
         PendingStep { step, subject: Some(subject), remaining: within.0 - wait }
     }
 }
@@ -138,12 +139,12 @@ impl LivenessPhase {
         }
     }
 
-    fn add(&mut self, step: Value) {
+    fn add(&mut self, step: Action) {
         self.queue.push_back(PendingStep { step, subject: None, remaining: 0 });
     }
 
-    fn expect(&mut self, condition: Value, within: Duration, subject: Subject) {
-        self.queue.push_back(PendingStep::expecting(&condition, within, subject));
+    fn expect(&mut self, condition: Until, within: Duration, subject: Subject) {
+        self.queue.push_back(PendingStep::expecting(condition, within, subject));
     }
 
     /// Returns the time that a group has left to read everything, in nanoseconds. The first time that none
@@ -161,12 +162,12 @@ impl LivenessPhase {
 
     /// Repeats the check that a group stays stable, after the time in which a member's commit retries must have ended.
     /// Returns false if the group has had that time before.
-    fn postpone_stability(&mut self, group: &str, step: &Value, view: &SimView<'_>) -> bool {
+    fn postpone_stability(&mut self, group: &str, step: &Action, view: &SimView<'_>) -> bool {
         if self.postponed_groups.iter().any(|postponed| postponed == group) {
             return false;
         }
         self.postponed_groups.push(group.to_owned());
-        let wait = json!({ "wait": LivenessBounds::of(view.runner).for_stable_group(group).to_string() });
+        let wait = Action::Wait(LivenessBounds::of(view.runner).for_stable_group(group));
         let subject = Some(Subject::StaysStable(group.to_owned()));
         self.queue.push_front(PendingStep { step: step.clone(), subject, remaining: 0 });
         self.queue.push_front(PendingStep { step: wait, subject: None, remaining: 0 });
@@ -190,17 +191,17 @@ impl LivenessPhase {
     }
 
     fn heal(&mut self, view: &SimView<'_>) -> Stage {
-        self.add(json!({ "heal": "everything" }));
+        self.add(Action::HealEverything);
         let nodes = view.runner.scenario.cluster.nodes.iter().map(|node| node.name.clone());
         for name in nodes {
             let Some(proc) = view.world.proc(&name) else { continue };
             match view.world.state(proc) {
-                ProcState::Down | ProcState::Halted => self.add(json!({ "start": name })),
-                ProcState::Paused => self.add(json!({ "resume": name })),
+                ProcState::Down | ProcState::Halted => self.add(Action::Start(name.into())),
+                ProcState::Paused => self.add(Action::Resume(name.into())),
                 // An offline log directory comes back only with a new process.
                 _ if view.world.node_view(proc).is_some_and(|node| node.has_offline_log_dir()) => {
-                    self.add(json!({ "kill": name }));
-                    self.add(json!({ "start": name }));
+                    self.add(Action::Kill(Hosts::from(&name)));
+                    self.add(Action::Start(name.into()));
                 }
                 _ => {}
             }
@@ -209,8 +210,10 @@ impl LivenessPhase {
             let is_disruptive = matches!(client.kind, ClientKind::Admin { .. } | ClientKind::Hostile { .. });
             for name in client.processes() {
                 match view.world.proc(&name).map(|proc| view.world.state(proc)) {
-                    Some(ProcState::Paused) => self.add(json!({ "resume": name })),
-                    Some(ProcState::Running) if is_disruptive => self.add(json!({ "stop": name })),
+                    Some(ProcState::Paused) => self.add(Action::Resume(name.into())),
+                    Some(ProcState::Running) if is_disruptive => {
+                        self.add(Action::Stop { processes: name.into(), waits: true })
+                    }
                     _ => {}
                 }
             }
@@ -232,13 +235,13 @@ impl LivenessPhase {
         let has_ended =
             |name: &str| view.world.proc(name).is_some_and(|p| view.world.state(p) == ProcState::Halted);
         if missing.iter().any(|name| has_ended(name)) {
-            self.add(json!({ "wait": format!("{}s", 1 << round) }));
+            self.add(Action::Wait(Duration::from_secs(1 << round)));
         }
         for name in missing.iter().filter(|name| has_ended(name)) {
-            self.add(json!({ "start": name }));
+            self.add(Action::Start(Hosts::from(*name)));
         }
         for name in missing {
-            self.expect(json!({ "node": name, "state": "running" }), Duration(MINUTE), Subject::Cluster);
+            self.expect(Until::Running(name.into()), Duration(MINUTE), Subject::Cluster);
         }
         Stage::Nodes { round: round + 1 }
     }
@@ -247,7 +250,7 @@ impl LivenessPhase {
         let partitions = view.runner.observer.cluster.partitions.iter();
         let without = partitions.filter(|(_, state)| state.leader < 0).map(|((topic, _), _)| topic);
         for topic in without.collect::<SortedSet<_>>() {
-            let has_leader = json!({ "topic": topic, "leader": { "not": "none" } });
+            let has_leader = Until::TopicHasLeaders { topic: topic.clone() };
             self.expect(has_leader, LEADER_DEADLINE, Subject::Cluster);
         }
         Stage::Progress
@@ -260,15 +263,14 @@ impl LivenessPhase {
             if matches!(client.kind, ClientKind::Producer { .. })
                 && exemptions::find_in_advance(&subject, view).is_none()
             {
-                let progress = json!({ "at_least": "1/s", "over": "1s" });
-                let progress = json!({ "client": client.name, "acked_rate": progress });
+                let progress = Until::GetsAcks { client: client.name.clone() };
                 self.expect(progress, bounds.for_producer(client), subject);
             }
         }
         for group in exemptions::groups(view) {
             let subject = Subject::Group(group.clone());
             if exemptions::find_in_advance(&subject, view).is_none() {
-                let stable = json!({ "group": group, "state": "Stable" });
+                let stable = Until::Stable { group: group.clone() };
                 self.expect(stable, bounds.for_stable_group(&group), subject);
             }
         }
@@ -281,7 +283,7 @@ impl LivenessPhase {
             let never_ends = matches!(client.kind, ClientKind::Producer { .. })
                 || exemptions::repeats_forever(client, view);
             if never_ends && client.processes().iter().any(is_running) {
-                self.add(json!({ "stop": client.name }));
+                self.add(Action::Stop { processes: Hosts::from(&client.name), waits: true });
                 self.stopped_producers.push(client.name.clone());
             }
         }
@@ -295,7 +297,7 @@ impl LivenessPhase {
             if exemptions::find_in_advance(&subject, view).is_none() {
                 let lag = view.group(&group).map_or(0, |group| group.lag);
                 let read =
-                    json!({ "group": group, "lag": { "at_most": exemptions::allowed_lag(&group, view) } });
+                    Until::LagAtMost { group: group.clone(), lag: exemptions::allowed_lag(&group, view) };
                 self.expect(read, bounds.for_lag(&group, lag), subject);
             }
         }
@@ -305,11 +307,7 @@ impl LivenessPhase {
                 && topics.is_empty()
                 && exemptions::find_in_advance(&subject, view).is_none()
             {
-                self.expect(
-                    json!({ "group": group, "committed": { "at_least": 1 } }),
-                    bounds.for_committer(client),
-                    subject,
-                );
+                self.expect(Until::Committed { group: group.clone() }, bounds.for_committer(client), subject);
             }
         }
         if std::mem::take(&mut self.idle) { Stage::Idle { round: 1 } } else { Stage::Done }
@@ -319,7 +317,7 @@ impl LivenessPhase {
         let bounds = LivenessBounds::of(view.runner);
         let groups = exemptions::groups(view);
         let quiet_after = groups.iter().map(|group| bounds.until_quiet(group).0).max();
-        self.add(json!({ "wait": Duration(quiet_after.unwrap_or(MAX_STEP_WAIT)).to_string() }));
+        self.add(Action::Wait(Duration(quiet_after.unwrap_or(MAX_STEP_WAIT))));
         Stage::Quiet { round, first_entry: view.runner.observer.timeline.entries.len() }
     }
 
@@ -334,8 +332,8 @@ impl LivenessPhase {
         for group in exemptions::groups(view) {
             let subject = Subject::StaysStable(group.clone());
             if exemptions::find_in_advance(&subject, view).is_none() {
-                let stable = json!({ "group": group, "state": "Stable" });
-                let step = json!({ "expect": stable, "for": bounds.for_rebalance(&group).to_string() });
+                let stable = Until::Stable { group: group.clone() };
+                let step = Action::ExpectFor(stable, bounds.for_rebalance(&group));
                 self.queue.push_back(PendingStep { step, subject: Some(subject), remaining: 0 });
             }
         }
@@ -344,7 +342,7 @@ impl LivenessPhase {
 
     fn restart_producers(&mut self) -> Stage {
         for name in std::mem::take(&mut self.stopped_producers) {
-            self.add(json!({ "start": name }));
+            self.add(Action::Start(name.into()));
         }
         Stage::Nodes { round: 0 }
     }
@@ -383,9 +381,10 @@ impl Script for LivenessPhase {
         }
         let Some(next) = self.queue.pop_front() else { return false };
         let index = self.initial_steps + self.written.steps().len();
-        let step = parse_step(&runner.scenario, index, &next.step, &SortedSet::new());
-        runner.add_step(step.unwrap_or_else(|problem| panic!("{}: {problem}", next.step)));
-        self.written.steps().push(next.step.clone());
+        let json = next.step.to_json();
+        let step = parse_step(&runner.scenario, index, &json, &SortedSet::new());
+        runner.add_step(step.unwrap_or_else(|problem| panic!("{json}: {problem}")));
+        self.written.steps().push(json);
         self.last = Some((next, world.now()));
         true
     }
@@ -417,7 +416,8 @@ impl Script for LivenessPhase {
             if remaining == 0 {
                 return false;
             }
-            self.queue.push_front(PendingStep::expecting(&step["expect"], Duration(remaining), subject));
+            let condition = step.condition().expect("a step with a subject is an expectation").clone();
+            self.queue.push_front(PendingStep::expecting(condition, Duration(remaining), subject));
         } else if subject == Subject::Cluster {
             self.queue.clear();
             if !restarts && !only_damage {
@@ -426,7 +426,7 @@ impl Script for LivenessPhase {
         }
         let passed = Duration(world.now().since(since).0);
         *self.written.steps().last_mut().expect("the failed step was recorded when it started") =
-            json!({ "wait": passed.to_string() });
+            Action::Wait(passed).to_json();
         true
     }
 }

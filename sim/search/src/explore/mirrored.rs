@@ -3,6 +3,8 @@
 //! The settings of the clusters vary less than in other scenarios. What varies is the mirror's mode, policy and intervals,
 //! what happens to the topics that it copies, the faults, and whether the clients fail over.
 
+use scenario::fault::{Action, Fault, FaultKind, GeneratedStep, Hosts, Links, ToolRun, Until};
+use scenario::{Direction, Duration, DurationRange};
 use serde_json::{Map, Value, json};
 
 use super::rng::GeneratorRng;
@@ -35,7 +37,7 @@ pub fn generate(seed: u64) -> Option<Value> {
         "clusters": { "dc1": clusters[0], "dc2": clusters[1] },
         "links": [{ "between": CLUSTERS, "latency": format!("{latency}ms..{}ms", 2 * latency) }],
         "clients": generator.clients(),
-        "steps": generator.steps(),
+        "steps": Vec::from_iter(generator.steps().iter().map(GeneratedStep::to_json)),
         "finally": { "restore": true, "within": "10m" },
         "limit": "2h",
     });
@@ -193,8 +195,8 @@ impl MirrorGenerator {
         properties
     }
 
-    fn steps(&mut self) -> Vec<Value> {
-        let mut steps = vec![json!({ "wait": "10s" })];
+    fn steps(&mut self) -> Vec<GeneratedStep> {
+        let mut steps = vec![wait(10)];
         for _ in 0..self.rng.between(1, 4) {
             steps.extend(self.disturbance());
         }
@@ -204,56 +206,75 @@ impl MirrorGenerator {
         if !self.destructive {
             // As in Kafka, a task whose transaction has timed out stays down until the process is restarted.
             if self.exactly_once {
-                steps.extend([json!({ "wait": "90s" }), json!({ "kill": "mm" })]);
+                steps.push(wait(90));
+                steps.extend(Fault::Kill("mm".into()).steps());
             }
-            steps.push(json!({ "stop": ["producer-a", "producer-b", "copier"] }));
-            steps.push(json!({ "expect": { "mirror": "dc1->dc2", "behind": 0 }, "within": "10m" }));
+            let writers = Hosts::list(["producer-a", "producer-b", "copier"]);
+            steps.push(Action::Stop { processes: writers, waits: true }.into());
+            let mirrored = Until::Mirrored { flow: "dc1->dc2".to_owned() };
+            steps.push(Action::ExpectWithin(mirrored, Duration::from_secs(600)).into());
         }
         steps
     }
 
-    fn disturbance(&mut self) -> Vec<Value> {
-        let pause = json!({ "wait": format!("{}ms", self.rng.log_uniform(100, 40_000)) });
+    fn disturbance(&mut self) -> Vec<GeneratedStep> {
+        let lasts = GeneratedStep::from(Action::Wait(self.rng.duration(100, 40_000)));
         match self.rng.below(if self.secured { 7 } else { 6 }) {
-            0 => vec![json!({ "kill": "mm" }), json!({ "wait": "10s" })],
-            1 => vec![json!({ "pause": "mm" }), pause, json!({ "resume": "mm" })],
+            // The mirror restarts by itself.
+            0 => [Fault::Kill("mm".into()).steps(), vec![wait(10)]].concat(),
+            1 => {
+                let pause = Fault::Pause("mm".into());
+                [pause.steps(), vec![lasts, pause.repair().into()]].concat()
+            }
             2 => {
-                let direction = *self.rng.pick(&["both", "forth", "back"]);
-                let cut = json!({ "between": ["mm", format!("{}/brokers", self.rng.pick(&CLUSTERS))], "direction": direction });
-                vec![json!({ "cut": cut }), pause, json!({ "heal": "all" })]
+                let direction = *self.rng.pick(&[Direction::Both, Direction::Forth, Direction::Back]);
+                let sides = ["mm".into(), format!("{}/brokers", self.rng.pick(&CLUSTERS)).into()];
+                let cut = Fault::CutLinks { links: Links { sides, direction }, resets: false, jams: false };
+                [cut.steps(), vec![lasts, Action::HealAll.into()]].concat()
             }
             6 => {
                 let acl = "--allow-principal User:writer --operation Write --topic a --force";
-                let change = |action: &str| json!({ "command": format!("kafka-acls --bootstrap-server dc1:9092 {action} {acl}") });
-                vec![change("--remove"), pause, change("--add")]
+                let change = |action: &str| {
+                    let line = format!("kafka-acls --bootstrap-server dc1:9092 {action} {acl}");
+                    Action::Command(ToolRun::new(line)).into()
+                };
+                vec![change("--remove"), lasts, change("--add")]
             }
-            _ => vec![self.chaos(), json!({ "wait": "30s" })],
+            _ => vec![self.chaos().into(), wait(30)],
         }
     }
 
-    fn chaos(&mut self) -> Value {
-        let mut chaos = json!({
-            "for": format!("{}s", self.rng.between(5, 40)),
-            "every": "500ms..5s",
-            "faults": { "kill": 3, "stop": 2, "pause": 1, "cut": 2, "link": 1 },
-        });
+    fn chaos(&mut self) -> Action {
+        use FaultKind::*;
+        let mut faults = vec![(Kill, 3), (Stop, 2), (Pause, 1), (Cut, 2), (Link, 1)];
         if self.destructive {
-            chaos["faults"]["power_off"] = json!(3);
-            chaos["faults"]["unclean_election"] = json!(1);
+            faults.extend([(PowerOff, 3), (UncleanElection, 1)]);
         }
-        json!({ "chaos": chaos })
+        let span = Duration::from_secs(self.rng.between(5, 40) as u64);
+        Action::Chaos { span, every: DurationRange::millis(500, 5_000), faults }
     }
 
-    fn failover(&mut self) -> Vec<Value> {
-        let topics = if self.identity { json!(["a", "c"]) } else { json!(["a", "dc1.a", "dc1.c"]) };
-        vec![
-            json!({ "cut": { "between": ["dc1/brokers", ["dc2/brokers", "mm", "producer-a", "consumer"]] } }),
-            json!({ "wait": format!("{}ms", self.rng.log_uniform(100, 10_000)) }),
-            json!({ "kill": ["producer-a", "consumer"] }),
-            json!({ "start": "producer-a", "cluster": "dc2" }),
-            json!({ "start": "consumer", "cluster": "dc2", "topics": topics }),
-            json!({ "wait": "15s" }),
-            json!({ "heal": "all" }),
-        ]
+    fn failover(&mut self) -> Vec<GeneratedStep> {
+        let topics: &[&str] = if self.identity { &["a", "c"] } else { &["a", "dc1.a", "dc1.c"] };
+        let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
+        let move_over = |client: &str, topics| Action::StartOn {
+            client: client.into(),
+            cluster: "dc2".to_owned(),
+            topics,
+        };
+        let cut =
+            Fault::Cut(["dc1/brokers".into(), Hosts::list(["dc2/brokers", "mm", "producer-a", "consumer"])]);
+
+        let mut steps = cut.steps();
+        steps.push(Action::Wait(self.rng.duration(100, 10_000)).into());
+        steps.extend(Fault::Kill(Hosts::list(["producer-a", "consumer"])).steps());
+        steps.push(move_over("producer-a", None).into());
+        steps.push(move_over("consumer", Some(topics)).into());
+        steps.extend([wait(15), cut.repair().into()]);
+        steps
     }
+}
+
+fn wait(seconds: u64) -> GeneratedStep {
+    Action::Wait(Duration::from_secs(seconds)).into()
 }

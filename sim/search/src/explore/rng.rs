@@ -1,5 +1,6 @@
 //! Random number generation for scenarios, with a separate stream for each purpose.
 
+use scenario::Duration;
 use world::rng::{SimRng, derive};
 
 /// A seeded random stream with the distributions that the generator needs.
@@ -52,6 +53,11 @@ impl GeneratorRng {
         let doublings = (high / low).max(1).ilog2() as usize;
         let from = low << self.below(doublings + 1);
         (from + self.0.below(from as u64) as i64).min(high)
+    }
+
+    /// Returns a duration of whole milliseconds, distributed like [`GeneratorRng::log_uniform`].
+    pub(crate) fn duration(&mut self, low_ms: i64, high_ms: i64) -> Duration {
+        Duration::from_millis(self.log_uniform(low_ms, high_ms) as u64)
     }
 
     /// Returns a shuffled copy of a slice.

@@ -7,8 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use scenario::VerbKind;
+use scenario::fault::{Action, Fault, GeneratedStep, Hosts, Links, Lookups, Until};
 use scenario::schema::ObjectId;
+use scenario::{Duration, Unsynced, VerbKind};
 use serde_json::{Map, Value, json};
 
 use super::commands;
@@ -17,6 +18,7 @@ use super::schema_values::{self, Choice, ValueSource};
 
 /// Time that a restarted node is given to catch up, in milliseconds.
 const CATCH_UP_MS: i64 = 15_000;
+const LONGEST_STOP: Duration = Duration::from_secs(600);
 
 /// Steps with their start times, in milliseconds.
 #[derive(Debug, Default)]
@@ -27,8 +29,25 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn add(&mut self, at: i64, step: Value) {
+    fn add(&mut self, at: i64, step: impl Into<GeneratedStep>) {
+        self.steps.push((at, step.into().to_json()));
+    }
+
+    /// Adds a step that was drawn from the schema.
+    fn add_drawn(&mut self, at: i64, step: Value) {
         self.steps.push((at, step));
+    }
+
+    /// Adds a fault and its repair. If the fault destroys data, other nodes must have that data.
+    fn add_fault(&mut self, at: i64, end_at: i64, fault: &Fault) {
+        for step in fault.steps() {
+            self.add(at, step.covered());
+        }
+        if let Fault::Stop { processes, .. } = fault {
+            // A graceful stop may take a while, and the process may already have exited on its own.
+            self.add(end_at, Action::ExpectWithin(Until::NotStopping(processes.clone()), LONGEST_STOP));
+        }
+        self.add(end_at, fault.repair());
     }
 
     /// Returns the steps in chronological order, with waits between them.
@@ -37,7 +56,7 @@ impl Schedule {
         let (mut steps, mut now) = (Vec::new(), 0);
         for (at, step) in self.steps {
             if at > now {
-                steps.push(json!({ "wait": format!("{}ms", at - now) }));
+                steps.push(Action::Wait(Duration::from_millis(at.abs_diff(now))).to_json());
                 now = at;
             }
             steps.push(step);
@@ -66,7 +85,7 @@ impl ScenarioGenerator {
     fn add_late_client(&mut self, schedule: &mut Schedule, at: i64, client: &Client) {
         let kill_at = at + self.rng().log_uniform(1_000, 15_000);
         let start_at = kill_at + self.rng().log_uniform(0, 10_000);
-        schedule.add(start_at, json!({ "start": client.name }));
+        schedule.add(start_at, Action::Start(Hosts::from(&client.name)));
         schedule.busy_until.insert(client.name.clone(), start_at);
         let is_peer = |other: &&Client| {
             other.group.is_some()
@@ -79,8 +98,7 @@ impl ScenarioGenerator {
         };
         if !self.rng().one_in(3) {
             let end_at = start_at + self.rng().log_uniform(500, 20_000);
-            schedule.add(kill_at, json!({ "kill": peer }));
-            schedule.add(end_at, json!({ "start": peer }));
+            schedule.add_fault(kill_at, end_at, &Fault::Kill(Hosts::from(&peer)));
             schedule.busy_until.insert(peer, end_at);
         }
     }
@@ -108,11 +126,9 @@ impl ScenarioGenerator {
                 at
             }
             VerbKind::Repeat => {
-                let round = [
-                    commands::step(self, &name),
-                    json!({ "wait": schema_values::duration(self.rng(), 10, 3_000) }),
-                ];
-                schedule.add(at, json!({ "repeat": { "times": self.rng().between(2, 4), "steps": round } }));
+                let round = [commands::step(self, &name), Action::Wait(self.rng().duration(10, 3_000))];
+                let steps = round.map(GeneratedStep::from).to_vec();
+                schedule.add(at, Action::Repeat { times: self.rng().between(2, 4) as u32, steps });
                 at
             }
             VerbKind::Kill | VerbKind::Stop | VerbKind::Pause => self.add_process_fault(schedule, at, verb),
@@ -123,7 +139,7 @@ impl ScenarioGenerator {
             }
             _ => {
                 let step = self.verb(verb);
-                step.into_iter().for_each(|step| schedule.add(at, step));
+                step.into_iter().for_each(|step| schedule.add_drawn(at, step));
                 at
             }
         }
@@ -145,7 +161,7 @@ impl ScenarioGenerator {
         // Chaos targets running processes and restores all of them when it ends, so wait for earlier faults.
         let at = schedule.busy_until.values().copied().fold(at, i64::max);
         let Some(step) = self.verb(VerbKind::Chaos) else { return at };
-        schedule.add(at, step);
+        schedule.add_drawn(at, step);
         at + 1
     }
 
@@ -166,20 +182,14 @@ impl ScenarioGenerator {
         }
         let name = self.rng().pick(&free).clone();
         let end_at = at + self.rng().log_uniform(shortest, longest);
-        let mut step = json!({ verb.word(): name });
-        // Waiting for the stop to complete would delay the rest of the schedule.
-        if verb == VerbKind::Stop {
-            step["wait"] = json!(false);
-        }
-        schedule.add(at, step);
-        let end = if verb == VerbKind::Pause { "resume" } else { "start" };
-        // A graceful stop may take a while.
-        if verb == VerbKind::Stop {
-            // The process may already have exited on its own.
-            let down = json!({ "node": name, "state": { "not": "stopping" } });
-            schedule.add(end_at, json!({ "expect": down, "within": "10m" }));
-        }
-        schedule.add(end_at, json!({ end: name }));
+        let process = Hosts::from(&name);
+        let fault = match verb {
+            VerbKind::Kill => Fault::Kill(process),
+            // Waiting for the stop to complete would delay the rest of the schedule.
+            VerbKind::Stop => Fault::Stop { processes: process, waits: false },
+            _ => Fault::Pause(process),
+        };
+        schedule.add_fault(at, end_at, &fault);
         schedule.busy_until.insert(name, end_at);
         at
     }
@@ -197,9 +207,8 @@ impl ScenarioGenerator {
     fn add_power_loss(&mut self, schedule: &mut Schedule, at: i64) -> i64 {
         let (duration_ms, nodes) = (self.rng().log_uniform(50, 15_000), self.nodes());
         let (at, name) = (self.reserve_all_nodes(schedule, at, duration_ms), self.rng().pick(&nodes).clone());
-        let unsynced = *self.rng().pick(&["by chance", "lost", "kept"]);
-        schedule.add(at, json!({ "power_off": name, "unsynced": unsynced, "covered": true }));
-        schedule.add(at + duration_ms, json!({ "start": name }));
+        let unsynced = *self.rng().pick(&[Unsynced::ByChance, Unsynced::Lost, Unsynced::Kept]);
+        schedule.add_fault(at, at + duration_ms, &Fault::PowerOff(name.into(), unsynced));
         at + duration_ms
     }
 
@@ -212,25 +221,23 @@ impl ScenarioGenerator {
         let duration_ms = self.rng().log_uniform(50, 15_000);
         let (at, name) =
             (self.reserve_all_nodes(schedule, at, duration_ms), self.rng().pick(&brokers).clone());
-        schedule.add(at, json!({ "kill": name }));
-        schedule.add(at, json!({ "wipe": name, "covered": true }));
-        schedule.add(at + duration_ms, json!({ "start": name }));
+        schedule.add_fault(at, at + duration_ms, &Fault::Wipe(vec![name.into()]));
         at + duration_ms
     }
 
     /// Adds a temporary fault of links, name resolution or clocks.
     fn add_transient_fault(&mut self, schedule: &mut Schedule, at: i64, verb: VerbKind) -> i64 {
         let Some(step) = self.verb(verb) else { return at };
+        let drawn = &step[verb.word()];
+        let links = |a: &Value, b: &Value| Links::both_ways([drawn_hosts(a), drawn_hosts(b)]);
         let end = match verb {
-            VerbKind::Cut => json!({ "heal": { "between": step["cut"]["between"] } }),
-            VerbKind::Link => {
-                json!({ "link": { "from": step["link"]["from"], "to": step["link"]["to"], "default": true } })
-            }
-            VerbKind::Names => json!({ "names": { "fault": "none" } }),
-            _ => json!({ "clock": { "node": step["clock"]["node"], "default": true } }),
+            VerbKind::Cut => Action::Heal(links(&drawn["between"][0], &drawn["between"][1])),
+            VerbKind::Link => Action::RepairLinks(links(&drawn["from"], &drawn["to"])),
+            VerbKind::Names => Action::RepairLookups(Lookups::default()),
+            _ => Action::RepairClock(drawn_hosts(&drawn["node"])),
         };
         let duration_ms = self.rng().log_uniform(50, 20_000);
-        schedule.add(at, step);
+        schedule.add_drawn(at, step);
         schedule.add(at + duration_ms, end);
         at
     }
@@ -279,6 +286,14 @@ impl ScenarioGenerator {
             (ObjectId::ClockChange, "default") => return omit,
             _ => return None,
         }))
+    }
+}
+
+/// Reads the hosts that [`ScenarioGenerator::step_value`] has put into a step.
+fn drawn_hosts(value: &Value) -> Hosts {
+    match value {
+        Value::Array(all) => Hosts::list(all.iter().map(drawn_hosts)),
+        name => name.as_str().expect("the generator selects hosts by name").into(),
     }
 }
 
