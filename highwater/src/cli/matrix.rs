@@ -189,14 +189,11 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
     let jobs = Forecast::of_plan(&plan).admit(args.seeds.threads(), args.seeds.budget)?;
     let plan = Arc::new(plan);
     let work = plan.clone();
-    let run_one = move |number: u64| {
-        let (seed, case) = work.seed_and_case(number);
-        measure::measure(&work.cases[case].scenario, &producer, seed).map(|run| (case, seed, run))
-    };
+    let run_one = move |number: u64| measure::measure(&work, number, &producer);
     let mut made = 0;
-    let ended = pool::run(plan.len(), run_one, jobs, args.seeds.budget, |(case, seed, run)| {
+    let ended = pool::run(plan.len(), run_one, jobs, args.seeds.budget, |(run, measurement)| {
         made += 1;
-        cells[case].add(seed, run);
+        cells[run.case].add(run.seed, measurement);
         if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
     .map_err(|error| error.to_string())?;

@@ -1,8 +1,10 @@
-//! Extracts loss, availability and latency from one run.
+//! Adds loss, availability and latency to the summary of a sweep's run.
 
 use account::Verdict;
-use scenario::Scenario;
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::RunOptions;
+
+use crate::sweep::plan::{Plan, SeedError};
+use crate::sweep::summary::RunSummary;
 
 /// A gap between acknowledgements longer than this many seconds counts as an outage. Producers normally send
 /// more often.
@@ -26,38 +28,42 @@ pub struct Measurement {
 /// An error in measuring a seed.
 #[derive(Debug, thiserror::Error)]
 pub enum MeasureError {
-    #[error("error: seed {seed}: {source}")]
-    Run { seed: u64, source: RunError },
+    #[error(transparent)]
+    Run(#[from] SeedError),
     #[error("error: the scenario has no producer \"{0}\"")]
     NoProducer(String),
 }
 
-/// Runs one seed. Returns `None` if the run did not finish, and an error if the world cannot be built.
-pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measurement>, MeasureError> {
-    let outcome = match runner::run(scenario, &RunOptions { history: true, ..RunOptions::of_seed(seed) }) {
-        Ok(outcome) => outcome,
-        Err(RunError::Crash(_)) => return Ok(None),
-        Err(source) => return Err(MeasureError::Run { seed, source }),
-    };
-    let report = &outcome.report;
+/// Executes a run of a plan. It has no measurement if it did not finish.
+pub fn measure(
+    plan: &Plan,
+    number: u64,
+    producer: &str,
+) -> Result<(RunSummary, Option<Measurement>), MeasureError> {
+    let (summary, outcome) =
+        plan.run_with(number, |seed| RunOptions { history: true, ..RunOptions::of_seed(seed) })?;
     // Losses are known only after the final read. A run with a violation gets that far; other failures end it
     // earlier.
-    if !matches!(report.verdict, Verdict::Pass | Verdict::Violation) {
-        return Ok(None);
-    }
+    let Some(outcome) = outcome.filter(|_| matches!(summary.verdict, Verdict::Pass | Verdict::Violation))
+    else {
+        return Ok((summary, None));
+    };
+
+    let report = &outcome.report;
     let Some(client) = report.clients.get(producer) else {
         return Err(MeasureError::NoProducer(producer.to_owned()));
     };
     let balances = report.ledger.accounts.iter().filter(|it| it.producer == producer).map(|it| &it.balance);
     let seconds = report.steps.last().map_or(0.0, |step| step.at_seconds);
-    Ok(Some(Measurement {
-        seed,
+    let measurement = Measurement {
+        seed: summary.seed,
         acked: balances.clone().map(|it| it.acknowledged).sum(),
         lost: balances.map(|it| it.lost).sum(),
         seconds,
         unwritable_seconds: outage_seconds(&outcome.ack_seconds, seconds),
         p99_ms: client.latency_ms.map(|[_, p99, _]| p99),
-    }))
+    };
+    Ok((summary, Some(measurement)))
 }
 
 /// Returns the total length of the gaps between acknowledgements that exceed `MIN_OUTAGE_SECONDS`, from 0 to

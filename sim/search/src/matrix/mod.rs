@@ -2,8 +2,8 @@
 //! many seeds.
 //!
 //! [`cells`] enumerates the combinations, [`measure`] extracts the figures of one run, [`estimate`] computes
-//! confidence intervals, and [`show`] formats the result. Runs are executed by [`crate::sweep::pool`], so the
-//! result depends only on the seeds.
+//! confidence intervals, and [`show`] formats the result. The runs and their verdicts are those of a
+//! [sweep](crate::sweep), with one case for each combination.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 

@@ -8,7 +8,7 @@ use account::Verdict;
 use scenario::text::{quote_argument, quote_path};
 use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, Outcome, RunError, RunOptions};
 
 use super::failure_id::FailureId;
 use super::failures::FailureKind;
@@ -298,9 +298,19 @@ impl Plan {
 
     /// Executes a run. Returns an error if its world cannot be built.
     pub fn run(&self, number: u64) -> Result<RunSummary, SeedError> {
+        self.run_with(number, RunOptions::of_seed).map(|(summary, _)| summary)
+    }
+
+    /// Like [`Plan::run`], for a caller that needs more than the summary. `options` gets the seed, and says what to
+    /// record. A run that has crashed has no outcome.
+    pub(crate) fn run_with(
+        &self,
+        number: u64,
+        options: impl FnOnce(u64) -> RunOptions,
+    ) -> Result<(RunSummary, Option<Outcome>), SeedError> {
         let (seed, case) = self.seed_and_case(number);
         let reproduce = self.reproduce(seed, case);
-        let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+        let options = RunOptions { reproduce, ..options(seed) };
         let recorded = self.cases[case].recorded_failure.as_ref();
         let failures_of = if self.cases[case].is_saved_failure {
             FailureId::all_except_missed_fault
@@ -308,13 +318,16 @@ impl Plan {
             FailureId::all_of
         };
         match runner::run(&self.cases[case].scenario, &options) {
-            Ok(outcome) => Ok(RunSummary {
-                failure: FailureKind::of(&outcome),
-                same_failure: recorded.map(|failure| failure.is_among(&failures_of(&outcome))),
-                ..RunSummary::from_report(case, &outcome.report)
-            }),
+            Ok(outcome) => {
+                let summary = RunSummary {
+                    failure: FailureKind::of(&outcome),
+                    same_failure: recorded.map(|failure| failure.is_among(&failures_of(&outcome))),
+                    ..RunSummary::from_report(case, &outcome.report)
+                };
+                Ok((summary, Some(outcome)))
+            }
             Err(RunError::Crash(crash)) => {
-                Ok(RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()))
+                Ok((RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()), None))
             }
             Err(source) => Err(SeedError { seed, source: Box::new(source), reproduce: options.reproduce }),
         }
