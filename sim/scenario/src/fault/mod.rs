@@ -11,6 +11,8 @@ mod intercept;
 mod kind;
 mod network;
 mod step;
+#[cfg(test)]
+mod tests;
 mod until;
 
 pub use command::ToolRun;
