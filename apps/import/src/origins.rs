@@ -52,6 +52,7 @@ impl Origins {
                 listed.unwrap_or_else(|| at_first_server(count))
             }
             Item::Storage => at_first_server("the storage"),
+            Item::Key(_) => Vec::new(),
             Item::Zones | Item::RackAwareness => self.setting("broker.rack"),
             Item::Setting(name) => self.setting(name),
             Item::Replicas(name) => match topic(name).and_then(|topic| topic.replicas_source.as_ref()) {

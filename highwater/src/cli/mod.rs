@@ -35,6 +35,7 @@ mod out;
 mod overview;
 mod page;
 mod pages;
+mod plans;
 mod printer;
 mod programs;
 mod record;

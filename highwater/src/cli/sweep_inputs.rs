@@ -250,10 +250,16 @@ fn fingerprint(args: &SweepArgs, input: &Input, reach: Reach) -> String {
     let recorded = input.record().map(|it| it.overrides_of_format_1.as_ref().unwrap_or(&it.overrides));
     let overrides = [recorded.map_or(&[][..], Vec::as_slice), &changes.edits.overrides].concat();
 
-    let mut parts = [changes.with_loss_rule(&overrides), changes.edits.mutants.clone()].concat();
-    parts.extend(args.plans.identity());
-    parts.extend((reach == Reach::AllLayers).then(|| "in all layers".to_owned()));
-    input.file.fingerprint(&parts)
+    let with_plans = |identity: Option<String>| {
+        let mut parts = [changes.with_loss_rule(&overrides), changes.edits.mutants.clone()].concat();
+        parts.extend(identity);
+        parts.extend((reach == Reach::AllLayers).then(|| "in all layers".to_owned()));
+        input.file.fingerprint(&parts)
+    };
+    let stored = args.plans.identity_without_subjects().map(|identity| with_plans(Some(identity)));
+    stored
+        .filter(|stored| merge::has_fingerprint(&args.merge, stored))
+        .unwrap_or_else(|| with_plans(args.plans.identity()))
 }
 
 /// Returns the variants of a scenario, or the one of a record, each with each cell of the matrix.

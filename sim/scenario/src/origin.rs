@@ -25,6 +25,8 @@ pub enum Item {
         topic: String,
         name: String,
     },
+    /// The keys that lead to a value of a scenario file, with the name of a topic in place of its index.
+    Key(Vec<String>),
 }
 
 /// The place of an [`Item`] in a file.
@@ -42,6 +44,7 @@ pub struct Origin {
 /// Finds items in the text of a scenario file.
 pub struct ScenarioOrigins<'a> {
     sources: &'a Sources,
+    file: &'a crate::ScenarioFile,
     cluster: Option<&'a Tree>,
     topics: SortedMap<&'a str, &'a Tree>,
 }
@@ -51,6 +54,7 @@ impl<'a> ScenarioOrigins<'a> {
         let topics = file.field("topics").map_or(&[][..], Tree::one_or_many);
         ScenarioOrigins {
             sources: file.sources(),
+            file,
             cluster: file.field("cluster"),
             topics: topics.iter().filter_map(|topic| Some((topic.field("name")?.text()?, topic))).collect(),
         }
@@ -84,7 +88,23 @@ impl<'a> ScenarioOrigins<'a> {
             Item::TopicSetting { topic: name, name: setting } => {
                 topic(name).map(|topic| self.setting(topic, setting)).into_iter().collect()
             }
+            Item::Key(path) => self.key(path).into_iter().collect(),
         }
+    }
+
+    /// Returns the place of the last key, or else that of the innermost object on its path.
+    fn key(&self, path: &[String]) -> Option<Origin> {
+        let (mut owner, rest) = match path {
+            [topics, name, rest @ ..] if topics == "topics" => (*self.topics.get(name.as_str())?, rest),
+            [first, rest @ ..] => (self.file.field(first)?, rest),
+            [] => return None,
+        };
+        let last = path.last()?;
+        for key in &rest[..rest.len().saturating_sub(1)] {
+            let Some(inner) = owner.field(key) else { return Some(self.absent(owner, last)) };
+            owner = inner;
+        }
+        Some(self.written(owner, last).unwrap_or_else(|| self.absent(owner, last)))
     }
 
     fn setting(&self, owner: &Tree, name: &str) -> Origin {

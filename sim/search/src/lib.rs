@@ -25,7 +25,6 @@ pub mod shrink;
 
 pub mod plans;
 
-pub mod audit;
 pub mod explore;
 mod outage_trials;
 pub mod survival;

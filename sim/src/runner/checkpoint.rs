@@ -65,6 +65,31 @@ impl Checkpoint {
         Checkpoint::after_remaining_steps(runner, world)
     }
 
+    /// Returns a copy in which time has passed, and that time. It equals a copy that has taken a `wait` of that length.
+    ///
+    /// After each `interval`, `is_over` gets the run and the time so far. Returns `None` if the run ends first.
+    pub fn waited(
+        &self,
+        interval: Duration,
+        is_over: impl Fn(&SimView<'_>, Duration) -> bool + Send + 'static,
+    ) -> Option<(Checkpoint, Duration)> {
+        let (mut runner, world) = self.copy();
+        let waited = world::run_in(RUNTIME, world, async move |stage| -> Result<_, RunFailure> {
+            let mut time = Duration(0);
+            loop {
+                runner.run_for(stage, interval.0)?;
+                time.0 += interval.0;
+                if is_over(&SimView { runner: &runner, world: stage.world() }, time) {
+                    return Ok((runner, time));
+                }
+            }
+        });
+
+        let (world, result) = waited.ok()?;
+        let (runner, time) = result.ok()?;
+        Some((Checkpoint(Arc::new(Mutex::new((runner, world)))), time))
+    }
+
     /// Lets a copy take its last steps, with the same report as if it had run from the start.
     pub fn run_to_end(&self, steps: &[Step]) -> Result<Outcome, RunError> {
         let (mut runner, world) = self.copy();

@@ -17,7 +17,7 @@ const ABSENT: &[(&str, &str, &str)] = &[
     ("explore", "fail-on-loss", "many generated scenarios are meant to lose messages; a loss that Kafka does not allow always fails"),
     ("audit matrix compare", "fail-on-loss", "it always reports lost messages; leave the option out"),
     ("ui shell", "fail-on-loss", "it is interactive, so no verdict decides its exit code; `highwater run` has one"),
-    ("audit", "allow-programs", "an audit uses its own clients; leave the option out"),
+    ("audit", "allow-programs", "an audit runs no programs; `highwater sweep` with --max-faults does"),
     ("matrix ui shell learn", "allow-programs", "it cannot run programs; `highwater run` and `highwater sweep` can"),
     ("audit compare shell", "what-if", "it does not depend on the expectations of a scenario; use --set"),
     ("ui", "what-if", "the page has \"What if\" beside each run; --set changes the first run"),

@@ -7,10 +7,10 @@ use clap::Command;
 const COMMON_OPTIONS: &[(&str, &[&str])] = &[
     ("run", &["seed", "variant", "set", "what-if", "fail-on-loss", "html", "record", "json", "verbose", "quiet"]),
     ("replay", &["what-if", "allow-programs", "html", "json", "verbose", "quiet"]),
-    ("sweep", &["max-faults", "seeds", "jobs", "budget", "until-violation", "variant", "set", "fail-on-loss", "html", "junit", "json"]),
+    ("sweep", &["max-faults", "against", "seeds", "jobs", "budget", "until-violation", "variant", "set", "fail-on-loss", "html", "junit", "json"]),
     ("shrink", &["seed", "variant", "set", "fail-on-loss", "violation", "out", "budget"]),
     ("test", &["from", "to", "guarantee", "value", "env", "instances", "with", "skip", "seeds", "budget", "html", "junit"]),
-    ("audit", &["cluster", "max-outage", "skip", "replay", "set", "budget", "html", "json"]),
+    ("audit", &["cluster", "max-faults", "against", "max-outage", "skip", "replay", "set", "budget", "html", "json"]),
     ("compare", &["kafka", "kafka-home", "seed", "variant", "set", "json"]),
     ("matrix", &["acks", "min-isr", "replicas", "unclean", "flush", "seeds", "json", "markdown"]),
     ("explore", &["seeds", "jobs", "budget", "out", "json"]),

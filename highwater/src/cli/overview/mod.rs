@@ -1,8 +1,7 @@
 //! `index.html` of `--html DIR`: one page for all runs of `sweep`, `test` or `audit`.
 //!
-//! [`sweep`], [`plans`] and [`audit`] build an [`Overview`], and `html` renders it. Its size does not depend on the number of seeds.
+//! [`sweep`] and [`plans`] build an [`Overview`], and `html` renders it. Its size does not depend on the number of seeds.
 
-pub mod audit;
 mod html;
 pub mod plans;
 pub mod sweep;

@@ -1,84 +1,142 @@
-//! The overview of a sweep of plans: the answers, and a group for each finding of a counter-example.
+//! The overview of a search of plans: how many faults each topic and group survives, and a group for each finding.
 
-use account::{Finding, Verdict};
-use search::survival::answers::{Answer, CounterExample};
+use std::path::PathBuf;
+
+use account::Verdict;
+use search::survival::answers::Answer;
+use search::survival::findings::{CountedHarm, Finding};
 use search::survival::report::SurvivalReport;
 use search::sweep::show;
 
 use super::{Cell, Grid, Group, Overview, Run, Tone};
-use crate::cli::pages::Page;
 
-pub fn overview(report: &SurvivalReport, pages: &[Page], verdict: Verdict) -> Overview {
-    let mut findings = Vec::new();
-    for example in &report.examples {
-        findings.extend(example.findings().into_iter().map(|finding| (example, finding)));
+/// The most characters of the names in one row.
+const HEADING_WIDTH: usize = 80;
+
+/// The open findings with their cases, in the order of their groups.
+type Findings<'a> = [(usize, &'a Finding)];
+
+pub fn overview(report: &SurvivalReport<'_>, verdict: Verdict) -> Overview {
+    let cases = || report.cases.iter().enumerate();
+    let findings =
+        Vec::from_iter(cases().flat_map(|(case, own)| own.diagnosis.open().map(move |it| (case, it))));
+    let mut groups = Vec::from_iter(findings.iter().map(|(case, finding)| group(report, *case, finding)));
+    groups.extend(report.cases.iter().flat_map(|own| own.diagnosis.open_defects()).map(|defect| Group {
+        title: defect.to_string(),
+        affected: Vec::new(),
+        paragraphs: Vec::new(),
+        runs: Vec::new(),
+    }));
+
+    let mut grids = Vec::from_iter(survived(report, &findings));
+    if !report.is_audit() {
+        grids.push(answers(report, &findings));
+        grids.extend(super::sweep::grids(report.sweep, &report.totals, &[]));
     }
 
+    let invariants = show::invariants(report.sweep, &report.totals, &report.info());
+    Overview {
+        title: match report.is_audit() {
+            true => format!("Audit of {}", report.cases[0].search.source.scenario.name),
+            false => format!("Plans of faults for {}", report.sweep.scenario),
+        },
+        verdict,
+        result: report.result(verdict),
+        scope: [report.qualifications(), report.counts(), invariants, report.enumerated(), report.limits()]
+            .concat(),
+        groups,
+        grids,
+    }
+}
+
+fn group_of(findings: &Findings<'_>, case: usize, is_meant: impl Fn(&CountedHarm) -> bool) -> Option<usize> {
+    findings.iter().position(|(own, finding)| *own == case && finding.all_harms().any(&is_meant))
+}
+
+fn survived(report: &SurvivalReport<'_>, findings: &Findings<'_>) -> Option<Grid> {
+    let max_outage = report.cases[0].search.options.max_outage;
+    let mut columns = Vec::new();
     let mut rows = Vec::new();
-    for (case, own) in report.survival.cases.iter().enumerate() {
-        rows.extend(own.answers.iter().map(|answer| row(report, case, answer, &findings)));
+    for case in 0..report.cases.len() {
+        let table = report.table(case, true)?;
+        columns = table.columns.iter().map(|column| column.heading(max_outage)).collect();
+        for row in &table.rows {
+            let cell = |index: usize| {
+                let is_meant = |it: &CountedHarm| {
+                    row.subjects.contains(&&it.key.subject) && table.columns[index].has(it.harm())
+                };
+                let group = group_of(findings, case, is_meant);
+                let tone = match row.cells[index] {
+                    _ if group.is_some() => Tone::Failed,
+                    Some(cell)
+                        if cell.fails_with.is_none() && cell.survives == report.survival.complete_faults =>
+                    {
+                        Tone::Passed
+                    }
+                    _ => Tone::Neutral,
+                };
+                Cell { text: row.text(index), tone, group }
+            };
+            rows.push((
+                report.label(case, &row.heading(HEADING_WIDTH)),
+                (0..row.cells.len()).map(cell).collect(),
+            ));
+        }
     }
-    let answers = Grid {
+    Some(Grid {
+        title: "Faults survived",
+        caption: "The most faults that do no such harm. A cell with a finding links to it.",
+        row_heading: "topic or group",
+        columns,
+        rows,
+    })
+}
+
+fn answers(report: &SurvivalReport<'_>, findings: &Findings<'_>) -> Grid {
+    let row = |case: usize, answer: &Answer| {
+        let tone = if answer.fails_with.is_some() {
+            Tone::Failed
+        } else if answer.undecided_plans == 0 && report.survival.is_complete() {
+            Tone::Passed
+        } else {
+            Tone::Neutral
+        };
+        let group = group_of(findings, case, |it| it.harm().question() == answer.question);
+        (
+            report.label(case, &answer.question.to_string()),
+            vec![Cell { text: report.sentence(case, answer), tone, group }],
+        )
+    };
+    let cases = report.survival.cases.iter().enumerate();
+    Grid {
         title: "Answers",
         caption: "A broken answer links to its shortest counter-example.",
         row_heading: "question",
-        columns: vec!["answer".to_owned(), "fix".to_owned()],
-        rows,
-    };
-
-    let mut scope = report.scope();
-    scope.extend(show::invariants(report.sweep, &report.totals, &report.info()));
-    scope.extend(report.enumerated());
-    Overview {
-        title: format!("Plans of faults for {}", report.sweep.scenario),
-        verdict,
-        result: report.result(),
-        scope,
-        groups: findings.iter().map(|(example, finding)| group(report, example, finding, pages)).collect(),
-        grids: [answers].into_iter().chain(super::sweep::grids(report.sweep, &report.totals, &[])).collect(),
+        columns: vec!["answer".to_owned()],
+        rows: cases.flat_map(|(case, own)| own.answers.iter().map(move |answer| row(case, answer))).collect(),
     }
 }
 
-/// `findings` are in the order of the groups.
-fn row(
-    report: &SurvivalReport,
-    case: usize,
-    answer: &Answer,
-    findings: &[(&CounterExample, Finding)],
-) -> (String, Vec<Cell>) {
-    let group = report.examples_of(case, &answer.question).first().and_then(|shortest| {
-        let claim = shortest.finding(&answer.question).claim;
-        findings
-            .iter()
-            .position(|(example, finding)| std::ptr::eq(*example, *shortest) && finding.claim == claim)
-    });
-    let fix = group.and_then(|index| findings[index].1.fix.as_ref());
-
-    let tone = if answer.fails_with().is_some() {
-        Tone::Failed
-    } else if answer.undecided_plans == 0 && report.survival.is_complete() {
-        Tone::Passed
-    } else {
-        Tone::Neutral
-    };
-    let cells = vec![
-        Cell { text: report.sentence(case, answer), tone, group },
-        Cell { text: fix.map_or(String::new(), |fix| fix.text.clone()), tone: Tone::Neutral, group: None },
-    ];
-    (report.label(case, &answer.question.to_string()), cells)
-}
-
-fn group(report: &SurvivalReport, example: &CounterExample, finding: &Finding, pages: &[Page]) -> Group {
-    let tried = &example.tried;
-    let page = pages.iter().find(|page| example.reproduce.as_ref() == Some(&page.reproduce));
-    let run = example.reproduce.clone().map(|command| Run {
-        name: format!("plan {}", tried.entry.number),
-        page: page.and_then(|page| page.file.clone().ok()),
+fn group(report: &SurvivalReport<'_>, case: usize, finding: &Finding) -> Group {
+    let own = &report.cases[case];
+    let (block, file) = own.block(finding);
+    let (plan, command) = own.plan_of(finding);
+    let example = finding.examples.first();
+    let run = command.map(|command| Run {
+        name: format!("plan {}", example.map_or(finding.gravest(), |it| &it.harm).example.tried.entry.number),
+        page: example.and_then(|it| it.page.as_ref()).map(PathBuf::from),
         command,
     });
 
-    let mut paragraphs = super::paragraphs(finding);
-    paragraphs.push(format!("plan: {}", tried.entry.plan.description));
-    let title = report.label(tried.summary.case, &format!("{}: {}", finding.severity.label(), finding.claim));
-    Group { title, affected: Vec::new(), paragraphs, runs: Vec::from_iter(run) }
+    let place = block.line.map(|line| format!("{file}, line {line}"));
+    Group {
+        title: report.label(case, &format!("{}: {}", block.severity.label(), block.claim)),
+        affected: finding.subjects().iter().map(ToString::to_string).collect(),
+        paragraphs: place
+            .into_iter()
+            .chain([block.details(), format!("plan: {plan}")])
+            .filter(|it| !it.is_empty())
+            .collect(),
+        runs: Vec::from_iter(run),
+    }
 }

@@ -143,6 +143,7 @@ fn each_condition_is_valid() {
         Until::NotStopping(broker()),
         Until::Leader { partition: partition(), leader: Some(broker()) },
         Until::Leader { partition: partition(), leader: None },
+        Until::LedBy { partition: partition(), broker: 1 },
         Until::AnyLeader { partition: partition() },
         Until::TopicHasLeaders { topic: topic() },
         Until::IsrAtLeast { partition: partition(), size: 2 },

@@ -23,6 +23,10 @@ pub enum Until {
         partition: String,
         leader: Option<Hosts>,
     },
+    LedBy {
+        partition: String,
+        broker: i32,
+    },
     AnyLeader {
         partition: String,
     },
@@ -114,6 +118,7 @@ impl Until {
             Until::Leader { partition, leader } => {
                 json!({ "partition": partition, "leader": leader.clone().unwrap_or("none".into()) })
             }
+            Until::LedBy { partition, broker } => json!({ "partition": partition, "leader": broker }),
             Until::AnyLeader { partition } => json!({ "partition": partition, "leader": { "not": "none" } }),
             Until::IsrAtLeast { partition, size } => {
                 json!({ "partition": partition, "isr_size": { "at_least": size } })

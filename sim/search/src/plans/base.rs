@@ -2,24 +2,23 @@
 
 use checkers::Checker;
 use scenario::condition::{FieldCheck, FieldType, Figure, Input};
-use scenario::{Condition, DeclaredViolation, Duration, Scenario, Step, Verb};
+use scenario::{ClientKind, Condition, DeclaredViolation, Duration, Scenario, Step, Verb};
 use serde_json::{Value, json};
+use sim::runner::PlannedStep;
 use sim::runner::environment::capabilities::any_verb;
-use sim::runner::{self, Checkpoint, PlannedStep, RunOptions};
 
-use super::branch::FaultPlan;
 use super::error::SearchError;
-use super::question::Question;
 use super::timing::Timing;
 use crate::shrink::write;
 
 /// No plan that a search can reach in practice waits this often for the run to settle.
 const MAX_SETTLINGS: u64 = 30;
 
+#[derive(Clone)]
 pub struct Base {
     /// Its lines are those of the user's file.
     pub scenario: Scenario,
-    document: Value,
+    pub document: Value,
     /// The number of steps before the gap.
     pub gap: usize,
     /// The line at which a step of a plan is reported.
@@ -30,17 +29,8 @@ pub struct Base {
 }
 
 impl Base {
-    pub fn of(original: &Scenario, options: &RunOptions) -> Result<Base, SearchError> {
-        if !original.other_clusters.is_empty() {
-            return Err(SearchError::SeveralClusters);
-        }
-        let scenario = runner::drawn(original, options)?;
-        let drawn: Vec<String> =
-            scenario.drawn.iter().map(|(pointer, value)| format!("{pointer}={value}")).collect();
-        let fixed = original.with_changes(&drawn).map_err(SearchError::Invalid)?;
-        let mut document = fixed.document().expect("the scenario has just been built from its file");
-        remove(&mut document, "swarm");
-
+    /// `document` is the JSON of `scenario`.
+    pub fn of(scenario: Scenario, document: Value) -> Base {
         let mut base = Base {
             document,
             gap: scenario.steps.len(),
@@ -49,14 +39,39 @@ impl Base {
             changes: Vec::new(),
             scenario,
         };
-        base.document["finally"]["restore"] = true.into();
         base.remove_faults();
         base.remove_required_violations();
-        base.fix_assignments(options);
+        base
+    }
+
+    /// Returns the base of a document that differs from this one's only in nodes, topics and clients.
+    pub fn with_document(&self, document: Value) -> Result<Base, SearchError> {
+        let mut base = Base {
+            scenario: load(&self.scenario, &document)?,
+            document,
+            changes: self.changes.clone(),
+            ..*self
+        };
         base.timing = Timing::of(&base.scenario);
-        base.extend_limit();
-        base.reload()?;
+        // A saved plan must be the very run that the search has made, so the limit is in the document too.
+        if base.extend_limit() {
+            base.scenario = load(&self.scenario, &base.document)?;
+        }
         Ok(base)
+    }
+
+    /// Returns true if the file may use topics in ways that only a run shows. A search then adds and removes nothing.
+    pub fn is_rigid(&self) -> bool {
+        let is_plain = |kind: &ClientKind| {
+            matches!(
+                kind,
+                ClientKind::Producer { .. } | ClientKind::Consumer { .. } | ClientKind::Transactional { .. }
+            )
+        };
+        let scenario = &self.scenario;
+        scenario.has_named_clusters()
+            || !scenario.clients.iter().all(|client| is_plain(&client.kind))
+            || scenario.any_command(&|_| true)
     }
 
     /// Removes the chaos, or else all steps from the first fault on.
@@ -69,16 +84,9 @@ impl Base {
 
         self.gap = chaos.or(fault).unwrap_or(steps.len());
         self.line = steps.get(self.gap).map_or(self.line, |step| step.line);
-        self.changes.push(match (chaos, fault) {
-            (Some(_), _) => format!("The plans take the place of the chaos, at line {}.", self.line),
-            (None, Some(_)) => {
-                format!(
-                    "The plans take the place of the steps from the first fault on, at line {}.",
-                    self.line
-                )
-            }
-            (None, None) => "The file has no faults, so the plans follow its last step.".to_owned(),
-        });
+        let replaced = chaos.map(|_| "the chaos").or(fault.map(|_| "the steps from the first fault on"));
+        self.changes
+            .extend(replaced.map(|it| format!("The plans take the place of {it}, at line {}.", self.line)));
 
         for step in steps.iter().filter(|step| is_chaos(step) && matches!(step.verb, Verb::Repeat(_))) {
             self.changes
@@ -158,31 +166,8 @@ impl Base {
         self.changes.push("The violations that \"finally\" requires are not required of a plan.".to_owned());
     }
 
-    /// Writes down where this seed places the replicas. The name of a broker then stands for the same role with any seed,
-    /// and on Apache Kafka.
-    fn fix_assignments(&mut self, options: &RunOptions) {
-        if self.scenario.topics.iter().all(|topic| topic.assignment.is_some()) {
-            return;
-        }
-        // The plan without faults reports a cluster that does not start.
-        let Some(started) = Checkpoint::after(&self.scenario, options, &[]) else { return };
-        let partitions = started.inspect(|view| view.runner.observer.cluster.partitions.clone());
-
-        let owner = match self.document.get("clusters") {
-            Some(_) => &mut self.document["clusters"][&self.scenario.cluster.name],
-            None => &mut self.document,
-        };
-        let Some(written) = owner.get_mut("topics") else { return };
-        for (topic, json) in self.scenario.topics.iter().zip(list(written)) {
-            let own = partitions.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX));
-            json["assignment"] = own.map(|(_, state)| json!(state.replicas)).collect();
-            for key in ["partitions", "replication_factor", "replicas"] {
-                remove(json, key);
-            }
-        }
-    }
-
-    fn extend_limit(&mut self) {
+    /// Returns true if the limit has changed.
+    fn extend_limit(&mut self) -> bool {
         let longest_plan = MAX_SETTLINGS * self.timing.settling.0;
         let is_given = self.document.get("limit").is_some();
 
@@ -195,46 +180,36 @@ impl Base {
             .iter()
             .map(time)
             .fold(longest_plan, u64::saturating_add);
-        if is_given || total > self.scenario.limit.0 {
+        let is_short = is_given || total > self.scenario.limit.0;
+        if is_short {
             let limit = Duration(self.scenario.recovery_limit.0 + longest_plan);
             self.document["limit"] = limit.to_string().into();
         }
+        is_short
     }
 
-    /// Builds the scenario from the document, so that a saved plan is the very run that the search has made.
-    fn reload(&mut self) -> Result<(), SearchError> {
-        let mut loaded =
-            self.scenario.with_text(write::text(&self.document)).map_err(SearchError::Invalid)?;
-        for (step, original) in loaded.steps.iter_mut().zip(&self.scenario.steps) {
-            step.line = original.line;
-        }
-        for (invariant, original) in loaded.invariants.iter_mut().zip(&self.scenario.invariants) {
-            invariant.line = original.line;
-        }
-        loaded.secrets = self.scenario.secrets.clone();
-        self.scenario = loaded;
-        Ok(())
-    }
-
-    /// Returns the text of a scenario that has the plan's steps, and fails if one of the questions is broken.
-    pub fn with_plan(&self, plan: &FaultPlan, questions: &[Question]) -> String {
+    /// Returns the document with the steps of a plan.
+    pub fn with_plan(&self, description: &str, steps: &[Value]) -> Value {
         let mut document = self.document.clone();
-        document["about"] = format!("A plan of faults: {}.", plan.description).into();
-        list(&mut document["steps"]).splice(self.gap..self.gap, plan.steps.iter().cloned());
-
-        // A question is broken even by harm that the scenario allows.
-        if let Some(allowed) = document.pointer_mut("/finally/violations/allow") {
-            for (question, checker) in
-                [(Question::Loss, Checker::LostWrite), (Question::Duplicates, Checker::Duplicate)]
-            {
-                let name = checker.name();
-                let is_named =
-                    |entry: &Value| entry == name || entry["name"] == name || entry.get(name).is_some();
-                list(allowed).retain(|entry| !(questions.contains(&question) && is_named(entry)));
-            }
-        }
-        write::text(&document)
+        document["about"] = format!("A plan of faults: {description}.").into();
+        list(&mut document["steps"]).splice(self.gap..self.gap, steps.iter().cloned());
+        document
     }
+}
+
+/// Builds the scenario of a document that was made from `original`, whose lines and secrets it keeps.
+pub fn load(original: &Scenario, document: &Value) -> Result<Scenario, SearchError> {
+    let mut loaded = original.with_text(write::text(document)).map_err(SearchError::Invalid)?;
+    for (step, original) in loaded.steps.iter_mut().zip(&original.steps) {
+        step.line = original.line;
+    }
+    for invariant in &mut loaded.invariants {
+        let known = original.invariants.iter().find(|it| it.name == invariant.name);
+        invariant.line = known.map_or(invariant.line, |it| it.line);
+    }
+    loaded.name.clone_from(&original.name);
+    loaded.secrets = original.secrets.clone();
+    Ok(loaded)
 }
 
 /// Returns true for a final check that rules out damage, or that says that a client gets nothing through.
@@ -245,14 +220,14 @@ fn applies_to_any_plan(check: &FieldCheck) -> bool {
 }
 
 /// The format accepts a single item in place of a list.
-fn list(value: &mut Value) -> &mut Vec<Value> {
+pub fn list(value: &mut Value) -> &mut Vec<Value> {
     if !value.is_array() {
         *value = Some(value.take()).into_iter().filter(|item| !item.is_null()).collect();
     }
     value.as_array_mut().expect("the value has been made a list")
 }
 
-fn remove(object: &mut Value, key: &str) {
+pub fn remove(object: &mut Value, key: &str) {
     if let Some(object) = object.as_object_mut() {
         object.shift_remove(key);
     }

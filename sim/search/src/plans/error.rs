@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use account::plain::thousands;
 use scenario::Duration;
 use sim::runner::RunError;
 
@@ -30,6 +31,16 @@ pub enum SearchError {
         "error: a plan cannot have the step {step}: {reason}\n  = help: leave its kind out of --faults or --moments"
     )]
     Step { step: String, reason: String },
+    #[error(
+        "error: {name}: the cluster is too large to search: a run needs at least {} {unit} even without the equal ones, and the limit is {}\n  \
+         = help: search a part of the topics at a time, or give more of them equal settings in a copy\n  \
+         = help: `highwater import` writes your files as a scenario, in which you can edit \"topics\"",
+        thousands(*.count), thousands(*.limit)
+    )]
+    TooLarge { name: String, count: u64, unit: &'static str, limit: u64 },
+    /// The caller's `should_stop` has ended the work.
+    #[error("error: the search was stopped")]
+    Stopped,
     #[error("error: {0}")]
     Run(Arc<RunError>),
 }

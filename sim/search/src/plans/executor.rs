@@ -3,15 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use scenario::{Scenario, Step};
+use scenario::fault::FaultKind;
+use scenario::{Duration, Scenario, Step};
 use serde_json::Value;
+use sim::runner::environment::view::SimView;
 use sim::runner::{self, Checkpoint, Outcome, RunError, RunOptions};
 
 use super::base::Base;
-use super::branch::{self, Branch};
+use super::branch::Branch;
 use super::error::SearchError;
-use super::options::{FaultKind, SearchOptions};
+use super::moments;
+use super::options::SearchOptions;
 use super::snapshot::Snapshot;
+use super::timing::SECOND;
 
 pub struct Executor {
     pub base: Base,
@@ -22,18 +26,16 @@ pub struct Executor {
 }
 
 impl Executor {
-    pub fn new(scenario: &Scenario, seed: u64, search: &SearchOptions) -> Result<Executor, SearchError> {
+    pub fn new(base: Base, seed: u64, search: &SearchOptions) -> Executor {
+        let aims_at_requests =
+            |kind: &FaultKind| matches!(kind, FaultKind::RequestDrop | FaultKind::ClientKill);
         let options = RunOptions {
             milestones: true,
-            expects_intercepts: search.faults.contains(&FaultKind::RequestDrop),
+            expects_intercepts: search.faults.iter().any(aims_at_requests),
             ..RunOptions::of_seed(seed)
         };
-        Ok(Executor {
-            base: Base::of(scenario, &options)?,
-            clones: search.clones && Checkpoint::can_continue(scenario),
-            options,
-            parsed: Mutex::default(),
-        })
+        let clones = search.clones && Checkpoint::can_continue(&base.scenario);
+        Executor { base, clones, options, parsed: Mutex::default() }
     }
 
     pub fn seed(&self) -> u64 {
@@ -45,12 +47,21 @@ impl Executor {
         Ok(self.advance(branch)?.map(|checkpoint| checkpoint.inspect(Snapshot::of)))
     }
 
-    /// Takes the steps of a branch now, so that the plans which extend it need not repeat them.
-    pub fn share(&self, branch: &mut Branch) -> Result<(), SearchError> {
-        if self.clones {
-            self.advance(branch)?;
-        }
-        Ok(())
+    /// Lets whole seconds pass after the steps of a branch, until `is_over` accepts the run and the time so far. Returns the
+    /// branch at that moment, or `None` if the run ends before it.
+    pub fn wait_until(
+        &self,
+        branch: &mut Branch,
+        is_over: impl Fn(&SimView<'_>, Duration) -> bool + Send + 'static,
+    ) -> Result<Option<Branch>, SearchError> {
+        assert!(self.clones, "only a copy of a run can be continued");
+        let waited =
+            self.advance(branch)?.and_then(|checkpoint| checkpoint.waited(Duration(SECOND), is_over));
+        Ok(waited.map(|(checkpoint, time)| {
+            let mut later = branch.at(moments::settled(time));
+            later.shared = Some((checkpoint, later.steps.len()));
+            later
+        }))
     }
 
     /// Runs a whole plan, with the file's own steps after it and the final checks.
@@ -66,7 +77,8 @@ impl Executor {
         })
     }
 
-    fn advance(&self, branch: &mut Branch) -> Result<Option<Checkpoint>, SearchError> {
+    /// Takes the steps of a branch, so that the plans which extend it need not repeat them. Returns the run after them.
+    pub fn advance(&self, branch: &mut Branch) -> Result<Option<Checkpoint>, SearchError> {
         let steps = self.remaining_steps(branch)?;
         let reached = match &branch.shared {
             Some((checkpoint, _)) if steps.is_empty() => Some(checkpoint.clone()),
@@ -99,8 +111,9 @@ impl Executor {
             return Ok(step.clone());
         }
 
-        let aliases = (0..branch.faults.len()).map(branch::alias).filter(|alias| json["as"] != **alias);
-        let step = scenario::parse_step(&self.base.scenario, 0, json, &aliases.collect());
+        let aliases =
+            branch.steps.iter().filter_map(|step| step["as"].as_str()).filter(|alias| json["as"] != **alias);
+        let step = scenario::parse_step(&self.base.scenario, 0, json, &aliases.map(str::to_owned).collect());
         let step = step.map_err(|error| SearchError::Step { step: text.clone(), reason: error.text })?;
         parsed.insert(text, step.clone());
         Ok(step)

@@ -1,71 +1,36 @@
 //! The choices that decide which plans a search has.
 
-/// A kind of fault. Those that chaos has too have its names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultKind {
-    Kill,
-    Stop,
-    Pause,
-    Cut,
-    PowerOff,
-    Wipe,
-    Rack,
-    RequestDrop,
-    NodeRequestDelay,
+use scenario::Duration;
+use scenario::fault::{FaultKind, Use};
+use serde::{Deserialize, Serialize};
+
+/// The command through which a search is made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entrance {
+    /// Plans take the place of a scenario's faults, and its own checks decide.
+    Sweep,
+    /// Only the cluster and its clients count. A long outage is a finding, and so is a difference from the real cluster.
+    Audit,
 }
 
-impl FaultKind {
-    /// The order of the search. Everyday faults come first, so that a counter-example has those if it can.
-    pub const ALL: &[Self] = &[
-        Self::Kill,
-        Self::Stop,
-        Self::Pause,
-        Self::Cut,
-        Self::PowerOff,
-        Self::Wipe,
-        Self::Rack,
-        Self::RequestDrop,
-        Self::NodeRequestDelay,
-    ];
-    pub const DEFAULT: &[Self] =
-        &[Self::Kill, Self::Cut, Self::PowerOff, Self::Wipe, Self::Rack, Self::RequestDrop];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Stop => "stop",
-            Self::Pause => "pause",
-            Self::Cut => "cut",
-            Self::PowerOff => "power_off",
-            Self::Wipe => "wipe",
-            Self::Rack => "rack",
-            Self::RequestDrop => "request_drop",
-            Self::NodeRequestDelay => "node_request_delay",
-        }
-    }
-
-    /// Returns true if time passes during the steps that inject the fault.
-    pub(super) fn takes_time(self) -> bool {
-        matches!(self, Self::Stop | Self::RequestDrop)
-    }
-
-    /// Returns true if the fault hits nothing unless time passes before its repair.
-    pub(super) fn must_last(self) -> bool {
-        matches!(self, Self::Pause | Self::Cut | Self::NodeRequestDelay)
-    }
-
-    /// Returns true if the fault's nodes do not run until its repair.
-    pub(super) fn stops_nodes(self) -> bool {
-        !matches!(self, Self::Cut | Self::RequestDrop | Self::NodeRequestDelay)
+impl Entrance {
+    /// Returns the kinds of faults that the command has at least in this way.
+    pub fn faults(self, at_least: Use) -> Vec<FaultKind> {
+        let used = |kind: &FaultKind| match self {
+            Entrance::Sweep => kind.row().in_sweep >= at_least,
+            Entrance::Audit => kind.row().in_audit >= at_least,
+        };
+        FaultKind::ALL.iter().copied().filter(used).collect()
     }
 }
 
 /// A kind of moment, at which a plan injects or repairs a fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum MomentKind {
     /// Together with the previous fault or repair.
     AtOnce,
-    /// The leader has appended a write, and a follower lacks it.
+    /// Leaders have appended writes that their followers lack, because the followers' fetches are held.
     Appended,
     /// All followers have that write, and the leader does not know it yet.
     Copied,
@@ -77,7 +42,7 @@ pub enum MomentKind {
     Election,
     /// An ISR has shrunk or grown, and the news has spread.
     Isr,
-    /// All timers have expired.
+    /// No timer that the faults have started is pending.
     Settled,
 }
 
@@ -116,35 +81,65 @@ impl MomentKind {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchOptions {
+    pub entrance: Entrance,
     pub faults: Vec<FaultKind>,
+    /// The names of single faults and of probes that are left out.
+    pub skipped: Vec<String>,
+    /// The longest outage that is no harm.
+    pub max_outage: Duration,
     /// The moments of faults. The first fault also strikes at the point where the plans begin.
     pub moments: Vec<MomentKind>,
     /// The moments of repairs. If a run has none of them, its faults are repaired when it has settled.
     pub repairs: Vec<MomentKind>,
     /// Whether plans continue from a clone of the run that they share, instead of running from the start.
     pub clones: bool,
-    /// Whether one plan stands for those that differ only in the order of simultaneous steps, or in equal nodes.
-    pub prunes: bool,
+    /// Whether the search simulates less than all plans on the whole file. The module's comment lists the ways.
+    pub shortcuts: bool,
 }
 
 impl SearchOptions {
+    pub const DEFAULT_MAX_OUTAGE: Duration = Duration(30_000_000_000);
+
+    pub fn of(entrance: Entrance) -> SearchOptions {
+        SearchOptions {
+            entrance,
+            faults: entrance.faults(Use::ByDefault),
+            skipped: Vec::new(),
+            max_outage: SearchOptions::DEFAULT_MAX_OUTAGE,
+            moments: MomentKind::DEFAULT.to_vec(),
+            repairs: MomentKind::DEFAULT_FOR_REPAIRS.to_vec(),
+            clones: true,
+            shortcuts: true,
+        }
+    }
+
+    /// Returns a text that differs between options with different plans or harms.
+    pub fn identity(&self) -> String {
+        let faults = Vec::from_iter(self.faults.iter().map(|kind| kind.name())).join(",");
+        let [moments, repairs] = [&self.moments, &self.repairs]
+            .map(|kinds| Vec::from_iter(kinds.iter().map(|kind| kind.name())).join(","));
+        let command = if self.is_audit() { "audit" } else { "sweep" };
+        let skipped = String::from_iter(self.skipped.iter().map(|name| format!(" --skip {name}")));
+        let shortcuts = if self.shortcuts { "" } else { " --no-shortcuts" };
+        let max_outage = self.max_outage;
+        format!(
+            "{command} --faults {faults} --moments {moments} --repairs {repairs} --max-outage {max_outage}{skipped}{shortcuts}"
+        )
+    }
+
+    pub fn is_audit(&self) -> bool {
+        self.entrance == Entrance::Audit
+    }
+
+    pub(super) fn skips(&self, name: &str) -> bool {
+        self.skipped.iter().any(|skipped| skipped == name)
+    }
+
     /// Returns the moments of the first fault in plans with that many faults.
     ///
     /// Plans of one fault are few, so by default they can afford the moments within a write too.
     pub(super) fn first_moments(&self, faults: usize) -> &[MomentKind] {
         let has_defaults = MomentKind::DEFAULT.iter().all(|kind| self.moments.contains(kind));
         if faults == 1 && has_defaults { MomentKind::ALL } else { &self.moments }
-    }
-}
-
-impl Default for SearchOptions {
-    fn default() -> SearchOptions {
-        SearchOptions {
-            faults: FaultKind::DEFAULT.to_vec(),
-            moments: MomentKind::DEFAULT.to_vec(),
-            repairs: MomentKind::DEFAULT_FOR_REPAIRS.to_vec(),
-            clones: true,
-            prunes: true,
-        }
     }
 }

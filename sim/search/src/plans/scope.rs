@@ -1,66 +1,144 @@
-//! Says what a search has enumerated, and what it has not.
+//! Says what a search has enumerated, what it has reduced, and what it has not tried.
 
-use scenario::{Client, ClientKind};
+use std::collections::BTreeSet;
 
-use super::options::{FaultKind, MomentKind};
-use super::tree::Tree;
+use account::plain::{counted, list};
+use scenario::fault::{FaultKind, Use};
+use scenario::{Client, ClientKind, Scenario};
 
-const NEVER_TRIED: &str = "No plan has other shapes of cuts, slow links, failing disks, wrong clocks, dying clients, or \
-                           a dedicated controller that loses its disk.";
+use super::options::MomentKind;
+use super::reduce::Scale;
+use super::search::PlanSearch;
+use super::settings::{self, Role, TopicDefaults, UNCLEAN, is_internal};
+use crate::remedy::MIN_ISR;
 
-pub fn sentences(tree: &Tree) -> Vec<String> {
-    let base = &tree.executor.base;
-    let all = [base.changes.clone(), tried(tree), left_out(tree)].concat();
-    all.iter().map(|sentence| base.scenario.secrets.hide(sentence).into_owned()).collect()
-}
+impl PlanSearch {
+    /// Returns sentences on which plans there are.
+    pub fn scope(&self) -> Vec<String> {
+        let options = &self.options;
+        let possible = BTreeSet::from_iter(self.single_faults().iter().map(|aim| aim.kind));
+        let known = options.entrance.faults(Use::OnRequest);
+        let faults = |selects: &dyn Fn(&FaultKind) -> bool| {
+            join(known.iter().filter(|it| selects(it)).map(|it| it.name()))
+        };
+        let moments = |kinds: &[MomentKind]| join(kinds.iter().map(|kind| kind.name()));
+        let in_writes = [MomentKind::Appended, MomentKind::Copied].into_iter();
+        let of_one = Vec::from_iter(
+            in_writes.filter(|it| options.first_moments(1).contains(it) && !options.moments.contains(it)),
+        );
 
-fn tried(tree: &Tree) -> Vec<String> {
-    let options = &tree.options;
-    let mut when = moments(|kind| options.moments.contains(kind));
-    let of_one_fault = moments(|kind| {
-        let is_in_write = matches!(kind, MomentKind::Appended | MomentKind::Copied);
-        is_in_write && options.first_moments(1).contains(kind) && !options.moments.contains(kind)
-    });
-    if !of_one_fault.is_empty() {
-        when += &format!("; for a single fault also {of_one_fault}");
+        let lists = [
+            ("Faults", faults(&|kind| possible.contains(kind))),
+            ("Moments", moments(&options.moments)),
+            ("Further moments of a single fault", moments(&of_one)),
+            ("Repairs", moments(&options.repairs)),
+            (
+                "Without a target here",
+                faults(&|kind| options.faults.contains(kind) && !possible.contains(kind)),
+            ),
+            ("Only with --faults", faults(&|kind| !options.faults.contains(kind))),
+        ];
+        let mut all = self.sample.base().changes.clone();
+        all.extend(
+            lists.iter().filter(|(_, list)| !list.is_empty()).map(|(lead, list)| format!("{lead}: {list}.")),
+        );
+        all.push(format!("No plan waits longer than {} for a moment.", self.sample.timing().settling));
+        all.extend(self.sample.uses_symmetry.then(|| "Nodes in equal roles are one target.".to_owned()));
+        all.iter().map(|sentence| self.source.scenario.secrets.hide(sentence).into_owned()).collect()
     }
 
-    let mut sentences = vec![
-        format!("Faults: {}.", faults(|kind| tree.possible_kinds.contains(kind))),
-        format!("Moments: {when}."),
-        format!("Repairs: {}.", moments(|kind| options.repairs.contains(kind))),
-        format!("A run has settled after {}, and no plan waits longer for a moment.", tree.timing().settling),
-    ];
-    sentences.extend(tree.uses_symmetry.then(|| "Nodes in equal roles are one target.".to_owned()));
-    sentences
-}
+    /// Returns the size of the file, such as `6 brokers in 3 racks, 3 controllers, 5 topics, 6 clients`.
+    pub fn size(&self) -> String {
+        let scenario = &self.source.scenario;
+        let cluster = &scenario.cluster;
+        let zones = BTreeSet::from_iter(cluster.nodes.iter().filter_map(|node| cluster.zone_of(node))).len();
+        let racks = if zones > 0 { format!(" in {}", counted(zones as u64, "rack")) } else { String::new() };
+        let counts = [
+            (cluster.controllers().len(), "controller"),
+            (scenario.topics.len(), "topic"),
+            (scenario.clients.len(), "client"),
+        ];
+        let counts = counts
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, noun)| format!(", {}", counted(*count as u64, noun)));
+        format!("{}{racks}{}", counted(cluster.brokers().len() as u64, "broker"), String::from_iter(counts))
+    }
 
-fn left_out(tree: &Tree) -> Vec<String> {
-    let options = &tree.options;
-    let has_count = |client: &&Client| matches!(client.kind, ClientKind::Producer { count: Some(_), .. });
-    let finite = tree.executor.base.scenario.clients.iter().filter(has_count);
+    /// Returns one sentence on what the plans of up to that many faults leave out or add, if anything.
+    pub fn reduced(&self, max_faults: u32) -> Option<String> {
+        let partitions = |scenario: &Scenario| {
+            let topics = scenario
+                .topics
+                .iter()
+                .filter(|it| !is_internal(&it.name) && self.source.topic(&it.name).is_some());
+            topics.map(|topic| topic.partitions as u64).sum::<u64>()
+        };
+        let all: u64 =
+            self.source.topics().filter(|it| !is_internal(&it.name)).map(|it| it.partitions as u64).sum();
+        let sample = self.sample();
+        let is_slower = |client: &Client| {
+            sample.clients.iter().any(|it| it.name == client.name && it.kind != client.kind)
+        };
 
-    let lists = [
-        ("Producers that may reach their \"count\" before a fault", join(finite.map(|it| it.name.as_str()))),
-        (
-            "Without a target here",
-            faults(|kind| options.faults.contains(kind) && !tree.possible_kinds.contains(kind)),
-        ),
-        ("Only with --faults", faults(|kind| !options.faults.contains(kind))),
-        ("Only with --moments", moments(|kind| !options.moments.contains(kind))),
-        ("Only with --repairs", moments(|kind| !options.repairs.contains(kind))),
-    ];
-    let sentences =
-        lists.iter().filter(|(_, list)| !list.is_empty()).map(|(lead, list)| format!("{lead}: {list}."));
-    sentences.chain([NEVER_TRIED.to_owned()]).collect()
-}
+        let mut parts = Vec::new();
+        if self.reduction.is_thin && self.source.scenario.clients.iter().any(is_slower) {
+            parts.push("thin traffic".to_owned());
+        }
+        if partitions(sample) < all {
+            parts.push(format!("{} of {}", partitions(sample), counted(all, "partition")));
+        }
+        if let Some(core) =
+            self.tree(Scale::of_plans(max_faults)).ok().filter(|it| !std::sync::Arc::ptr_eq(it, &self.sample))
+        {
+            let core = &core.base().scenario;
+            let brokers = counted(core.cluster.brokers().len() as u64, "broker");
+            parts.push(format!("from 2 faults on, {} on {brokers}", counted(partitions(core), "partition")));
+        }
+        (!parts.is_empty()).then(|| format!("Reduced: {}.", parts.join("; ")))
+    }
 
-fn faults(is_listed: impl Fn(&FaultKind) -> bool) -> String {
-    join(FaultKind::ALL.iter().copied().filter(is_listed).map(FaultKind::name))
-}
+    /// Returns what a reviewer of this cluster would ask about, and the search has not tried. Each is a clause.
+    pub fn not_tried(&self, max_faults: u32) -> Vec<String> {
+        let scenario = &self.source.scenario;
+        let cluster = &scenario.cluster;
+        let idle = Vec::from_iter(self.sample.idle.iter().map(ToString::to_string));
+        let mut all =
+            Vec::from_iter((!idle.is_empty()).then(|| format!("{}, to which nobody writes", list(&idle))));
 
-fn moments(is_listed: impl Fn(&MomentKind) -> bool) -> String {
-    join(MomentKind::ALL.iter().copied().filter(is_listed).map(MomentKind::name))
+        let has_count = |client: &&Client| matches!(client.kind, ClientKind::Producer { count: Some(_), .. });
+        let finite =
+            Vec::from_iter(scenario.clients.iter().filter(has_count).map(|client| client.name.clone()));
+        all.extend((!finite.is_empty()).then(|| format!("writes of {} after the \"count\"", list(&finite))));
+
+        if self.options.is_audit() {
+            all.extend((max_faults == 1).then(|| "two faults at once (--max-faults 2)".to_owned()));
+            match Vec::from_iter(BTreeSet::from_iter(cluster.nodes.iter().map(|node| cluster.zone_of(node))))
+                [..]
+            {
+                [None] => all.push("the loss of a zone, because the nodes have none".to_owned()),
+                [Some(only)] => all.push(format!("the loss of zone {only}, which would take all nodes")),
+                _ => {}
+            }
+        }
+
+        let release = cluster.release;
+        let defaults = TopicDefaults::new(scenario);
+        let unclean = scenario.topics.iter().filter(|topic| defaults.allows_unclean(topic)).count() as u64;
+        if unclean > 0 && !release.elects_uncleanly {
+            let topics = counted(unclean, "topic");
+            all.push(format!(
+                "{UNCLEAN} of {topics}, which Kafka {release} ignores and an upgrade would enable"
+            ));
+        }
+        let [of_brokers, in_effect] =
+            [Role::Broker, Role::Controller].map(|role| settings::highest(scenario, role, MIN_ISR));
+        if release.has_elr() && of_brokers > in_effect {
+            all.push(format!("the brokers' {MIN_ISR}={of_brokers}, because Kafka {release} uses the controllers' {in_effect}"));
+        }
+        all.push("slow links, failing disks and wrong clocks".to_owned());
+        all
+    }
 }
 
 fn join<'a>(names: impl Iterator<Item = &'a str>) -> String {

@@ -2,35 +2,48 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use broker_core::event::PartitionState;
 use broker_core::raft::METADATA_TOPIC;
 use scenario::Target;
-use sim::observer::milestones::Milestone;
 use sim::runner::environment::view::SimView;
 use sim::runner::steps::evaluate::View;
 use world::{ProcState, SimTime};
+
+use super::settings::is_internal;
 
 pub type PartitionKey = (String, i32);
 
 pub struct Snapshot {
     pub now: SimTime,
-    /// The nodes that run, or are about to.
+    /// The nodes and the processes of clients that run, or are about to.
     pub running: BTreeSet<String>,
     pub active_controller: Option<String>,
     /// The one that `follower_of` selects.
     pub standby_controller: Option<String>,
+    /// For each client, the running process that has handled the most messages.
+    pub busiest_processes: BTreeMap<String, String>,
     pub partitions: BTreeMap<PartitionKey, Partition>,
-    /// Those of the whole run.
-    pub milestones: Vec<(SimTime, Milestone)>,
     /// True if the last step has waited in vain.
     pub gave_up: bool,
 }
 
 pub struct Partition {
     pub state: PartitionState,
-    /// The highest among the running replicas.
-    pub log_end: i64,
+    /// The log end of each replica that runs, in the order of the replicas.
+    pub ends: Vec<Option<i64>>,
+    /// 0 without a leader that runs.
+    pub high_watermark: i64,
+}
+
+impl Partition {
+    pub fn log_end(&self) -> i64 {
+        self.ends.iter().flatten().copied().max().unwrap_or(0)
+    }
+
+    /// Returns true if a replica that runs lacks a record.
+    pub fn has_uncopied_write(&self) -> bool {
+        self.ends.iter().flatten().any(|end| *end < self.log_end())
+    }
 }
 
 impl Snapshot {
@@ -42,24 +55,27 @@ impl Snapshot {
         };
         let selected = |target: Target| view.resolve_names(&target).ok()?.pop();
         let partition = |(key, state): (&PartitionKey, &PartitionState)| {
-            let ends = state.replicas.iter().filter_map(|broker| view.log_end(*broker, &key.0, key.1));
-            (key.clone(), Partition { state: state.clone(), log_end: ends.max().unwrap_or(0) })
+            let ends = state.replicas.iter().map(|broker| view.log_end(*broker, &key.0, key.1)).collect();
+            let high_watermark = view.offsets(state.leader, &key.0, key.1).map_or(0, |it| it.high_watermark);
+            (key.clone(), Partition { state: state.clone(), ends, high_watermark })
+        };
+        let busiest = |client: &scenario::Client| {
+            let handled = |name: &String| runner.observer.stats(name).map_or(0, |it| it.sent + it.received);
+            Some((
+                client.name.clone(),
+                client.processes().into_iter().rev().filter(runs).max_by_key(handled)?,
+            ))
         };
 
+        let nodes = runner.scenario.cluster.nodes.iter().map(|node| node.name.clone());
+        let processes = runner.scenario.clients.iter().flat_map(scenario::Client::processes);
         Snapshot {
             now: view.world.now(),
-            running: runner
-                .scenario
-                .cluster
-                .nodes
-                .iter()
-                .map(|node| node.name.clone())
-                .filter(runs)
-                .collect(),
+            running: nodes.chain(processes).filter(runs).collect(),
             active_controller: selected(Target::ActiveController),
             standby_controller: selected(Target::FollowerOf(METADATA_TOPIC.to_owned(), 0)),
+            busiest_processes: runner.scenario.clients.iter().filter_map(busiest).collect(),
             partitions: runner.observer.cluster.partitions.iter().map(partition).collect(),
-            milestones: runner.observer.milestones.as_ref().expect("a search records milestones").0.clone(),
             gave_up: runner.reports.last().is_some_and(|step| step.gave_up),
         }
     }
@@ -69,14 +85,14 @@ impl Snapshot {
         self.partitions.range(all).map(|(_, partition)| partition)
     }
 
-    /// Returns the number of records that clients have written.
-    pub fn written(&self) -> i64 {
-        let of_users = self.partitions.iter().filter(|((topic, _), _)| !is_internal(topic));
-        of_users.map(|(_, partition)| partition.log_end).sum()
+    /// Returns the number of records in the users' topics that `selects` accepts.
+    pub fn written(&self, selects: impl Fn(&String) -> bool) -> i64 {
+        let of_users = self.partitions.iter().filter(|((topic, _), _)| !is_internal(topic) && selects(topic));
+        of_users.map(|(_, partition)| partition.log_end()).sum()
     }
 }
 
-/// Returns true for a topic to which no client may write.
-pub fn is_internal(topic: &str) -> bool {
-    [GROUP_TOPIC, TRANSACTION_TOPIC].contains(&topic)
+/// Returns a name such as `orders-0`.
+pub fn name((topic, index): &PartitionKey) -> String {
+    format!("{topic}-{index}")
 }

@@ -3,31 +3,35 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::raft::METADATA_TOPIC;
 use scenario::condition::Test;
-use scenario::{ClientKind, Condition, NodeDef, Scenario, Subject, Target};
-use serde_json::json;
+use scenario::fault::FaultKind;
+use scenario::{ClientKind, Condition, NodeDef, Scenario, Subject};
 
+use super::aim::{Aim, ControllerRole};
 use super::base::Base;
-use super::branch::{AimedFault, Branch};
-use super::fault::Fault;
-use super::options::FaultKind;
-use super::snapshot::{Partition, PartitionKey, Snapshot, is_internal};
+use super::branch::Branch;
+use super::options::SearchOptions;
+use super::probes::{Probes, output_of};
+use super::reduce::{definition_of, settings_of};
+use super::settings::is_internal;
+use super::snapshot::{Partition, PartitionKey, Snapshot};
 
 /// The partitions that get records in a run without faults: the users' first, and the busiest first.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Traffic {
     pub partitions: Vec<PartitionKey>,
     ranks: BTreeMap<PartitionKey, usize>,
+    /// The only partitions whose changes are moments, if those of the others follow them.
+    pub focus: Option<BTreeSet<PartitionKey>>,
 }
 
 impl Traffic {
     pub fn of(snapshot: &Snapshot) -> Traffic {
-        let mut busy: Vec<_> = snapshot.partitions.iter().filter(|(_, it)| it.log_end > 0).collect();
-        busy.sort_by_key(|((topic, _), partition)| (is_internal(topic), Reverse(partition.log_end)));
+        let mut busy: Vec<_> = snapshot.partitions.iter().filter(|(_, it)| it.log_end() > 0).collect();
+        busy.sort_by_key(|((topic, _), partition)| (is_internal(topic), Reverse(partition.log_end())));
 
         let partitions: Vec<PartitionKey> = busy.into_iter().map(|(key, _)| key.clone()).collect();
-        Traffic { ranks: partitions.iter().cloned().zip(0..).collect(), partitions }
+        Traffic { ranks: partitions.iter().cloned().zip(0..).collect(), partitions, focus: None }
     }
 
     pub fn busiest_of_each_topic(&self) -> impl Iterator<Item = &PartitionKey> {
@@ -40,88 +44,88 @@ impl Traffic {
         self.ranks.get(partition).copied().unwrap_or(self.partitions.len())
     }
 
+    pub fn is_busy(&self, partition: &PartitionKey) -> bool {
+        self.ranks.contains_key(partition)
+    }
+
     /// Returns false for the many internal partitions that no group and no transaction uses.
     pub fn matters(&self, partition: &PartitionKey) -> bool {
-        !is_internal(&partition.0) || self.ranks.contains_key(partition)
+        !is_internal(&partition.0) || self.is_busy(partition)
     }
-}
 
-/// Returns true if the file treats some node differently from others in the same role.
-pub fn singles_out_nodes(base: &Base) -> bool {
-    let is_group = |target: &Target| matches!(target, Target::Name(name) if ["none", "brokers", "controllers"].contains(&name.as_str()));
-    let names_nodes = |condition: &&Condition| {
-        let in_test = |(atom, _): &(&Test, bool)| match atom {
-            Test::Leader(_, nodes) | Test::Nodes(_, _, nodes) => !nodes.iter().all(is_group),
-            _ => false,
-        };
-        matches!(&condition.subject, Subject::Node(node) if !is_group(node))
-            || condition.atoms().iter().any(in_test)
-    };
-
-    let scenario = &base.scenario;
-    let prefers_nodes = scenario.clients.iter().any(|client| {
-        client.rack.is_some()
-            || ["bootstrap.servers", "client.rack"].iter().any(|key| client.config.contains_key(*key))
-    });
-    let has_commands = scenario.any_command(&|_| true) || scenario.programs().next().is_some();
-    prefers_nodes || has_commands || base.has_own_faults() || scenario.conditions().iter().any(names_nodes)
+    pub fn has_moments(&self, partition: &PartitionKey) -> bool {
+        self.focus.as_ref().map_or_else(|| self.matters(partition), |focus| focus.contains(partition))
+    }
 }
 
 /// A branch at one moment, at which a fault is to be chosen.
 pub struct Targets<'a> {
+    pub base: &'a Base,
     pub scenario: &'a Scenario,
+    pub probes: &'a Probes,
     pub traffic: &'a Traffic,
     pub branch: &'a Branch,
     pub state: &'a Snapshot,
 }
 
 impl Targets<'_> {
-    /// Returns every fault of these kinds that can strike now.
-    pub fn faults(&self, kinds: &[FaultKind]) -> Vec<Fault> {
+    /// Returns every fault that can strike now. A probe has Kafka's defaults, and no user could change it, so it gets none.
+    pub fn faults(&self, options: &SearchOptions) -> Vec<Aim> {
         let nodes = self.running_nodes();
-        let is_broker = |name: &String| nodes.iter().any(|node| node.broker && node.name == *name);
-        let is_possible = |fault: &Fault| match fault {
-            // KRaft needs an operator to replace the disk of a controller.
-            Fault::Wipe(node) => is_broker(node),
-            Fault::Rack(zone) => zone.nodes.len() > 1 || !kinds.contains(&FaultKind::PowerOff),
-            Fault::Cut(..) | Fault::LateRequest(..) => self.branch.faults_in_effect().all(|it| it != fault),
+        let runs = |client: &&scenario::Client| {
+            !self.probes.clients.contains(&client.name)
+                && self.state.busiest_processes.contains_key(&client.name)
+        };
+        let clients = Vec::from_iter(self.scenario.clients.iter().filter(runs));
+        let is_possible = |aim: &Aim| match aim.kind {
+            // A rack of one node is that node.
+            FaultKind::Rack => aim.nodes.len() > 1 || !options.faults.contains(&FaultKind::PowerOff),
+            _ if aim.must_last() => self.branch.faults_in_effect().all(|it| it.name() != aim.name()),
             _ => true,
         };
 
-        let kinds_in_order = FaultKind::ALL.iter().filter(|kind| kinds.contains(kind));
-        kinds_in_order.flat_map(|kind| Fault::all(*kind, self.scenario, &nodes)).filter(is_possible).collect()
+        let all = options.faults.iter().flat_map(|kind| Aim::all(*kind, self.scenario, &nodes, &clients));
+        let is_wanted = |aim: &Aim| options.skipped.is_empty() || !options.skips(&aim.name());
+        all.filter(is_possible).filter(is_wanted).map(|aim| Aim { role: self.role(&aim), ..aim }).collect()
+    }
+
+    fn role(&self, aim: &Aim) -> Option<ControllerRole> {
+        let cluster = &self.scenario.cluster;
+        let is_controller = cluster.nodes.iter().any(|node| !node.broker && node.name == aim.target);
+        match (is_controller && cluster.controllers().len() > 1).then_some(&aim.target) {
+            None => None,
+            node if node == self.state.active_controller.as_ref() => Some(ControllerRole::Active),
+            node if node == self.state.standby_controller.as_ref() => Some(ControllerRole::Standby),
+            Some(_) => None,
+        }
     }
 
     /// Keeps the first of the faults that do the same to nodes in the same roles.
-    pub fn retain_representatives(&self, faults: &mut Vec<Fault>) {
+    pub fn retain_distinct_nodes(&self, faults: &mut Vec<Aim>) {
         let classes = self.classes();
         let mut seen = BTreeSet::new();
-        faults.retain(|fault| {
-            let mut targets: Vec<usize> = fault.nodes().iter().map(|node| classes[node.as_str()]).collect();
-            targets.sort_unstable();
-            seen.insert((fault.kind(), fault.variant().to_owned(), targets))
+        faults.retain(|aim| {
+            let targets = sorted(aim.nodes.iter().map(|node| classes[node.as_str()]));
+            aim.nodes.is_empty() || seen.insert((aim.kind, aim.variant.clone(), targets))
         });
     }
 
-    /// The seed decides which controller is active, so a plan names controllers by their roles.
-    pub fn aim(&self, fault: Fault) -> AimedFault {
-        let cluster = &self.scenario.cluster;
-        let has_role = |name: &String, holder: &Option<String>| {
-            let is_broker = cluster.nodes.iter().any(|node| node.broker && node.name == *name);
-            holder.as_ref() == Some(name) && !is_broker && cluster.controllers().len() > 1
-        };
+    /// Keeps the first of the faults that do the same to equal clients of equal topics. The death of a simulated producer
+    /// only ends its traffic, so none of those is kept.
+    pub fn retain_distinct_clients(&self, faults: &mut Vec<Aim>) {
+        let mut seen = BTreeSet::new();
+        faults.retain(|aim| {
+            let client =
+                self.scenario.clients.iter().find(|it| aim.nodes.is_empty() && it.name == aim.target);
+            let Some(client) = client else { return true };
+            let topic =
+                self.scenario.topics.iter().find(|topic| Some(&topic.name) == output_of(&client.kind));
+            let definition = definition_of(&self.base.document["clients"][&client.name], true);
 
-        let (target, subject) = match (&fault, fault.nodes()) {
-            (Fault::Rack(zone), nodes) => (json!(nodes), format!("{} {}", zone.noun(), zone.name)),
-            (_, [node]) if has_role(node, &self.state.active_controller) => {
-                (json!({ "controller": "active" }), "the active controller".to_owned())
-            }
-            (_, [node]) if has_role(node, &self.state.standby_controller) => {
-                (json!({ "follower_of": format!("{METADATA_TOPIC}-0") }), "a standby controller".to_owned())
-            }
-            (_, nodes) => (json!(nodes.first()), nodes.concat()),
-        };
-        AimedFault { fault, target, subject }
+            let is_pointless =
+                aim.kind == FaultKind::ClientKill && matches!(client.kind, ClientKind::Producer { .. });
+            !is_pointless && seen.insert((aim.kind, aim.variant.clone(), definition, topic.map(settings_of)))
+        });
     }
 
     /// Returns the leader of the busiest partition first, and then its successors. So of two equal followers, the one
@@ -146,23 +150,33 @@ impl Targets<'_> {
 
     /// Numbers the nodes so that equal ones get the same number.
     ///
-    /// Two nodes are equal if they are alike by themselves, have alike nodes in their zones, and have the same roles
-    /// beside alike nodes in alike partitions.
+    /// Two nodes are equal if they are alike by themselves, and have the same roles beside alike nodes in alike partitions.
     fn classes(&self) -> BTreeMap<&str, usize> {
         let cluster = &self.scenario.cluster;
         let nodes = &cluster.nodes;
         let alone = number(nodes.iter().map(|node| {
-            let hit_by: Vec<bool> =
-                self.branch.faults.iter().map(|it| it.nodes().contains(&node.name)).collect();
+            let hit_by: Vec<bool> = self.branch.aims().map(|it| it.nodes.contains(&node.name)).collect();
             let roles = [node.broker, node.controller, node.voter, self.is_active(node)];
             let config: Vec<_> = node.config.iter().filter(|(key, _)| *key != "broker.rack").collect();
-            (roles, hit_by, config, node.restart, self.state.running.contains(&node.name))
+            (
+                roles,
+                hit_by,
+                config,
+                (node.restart, node.is_ephemeral),
+                self.state.running.contains(&node.name),
+            )
         }));
 
         let mut replicas = vec![BTreeSet::new(); nodes.len()];
         for (key, partition) in self.state.partitions.iter().filter(|(key, _)| self.traffic.matters(key)) {
             let named = singles_out_partition(self.scenario, key).then_some(key.1);
-            let kind = (&key.0, named, partition.log_end > 0, self.traffic.ranks.contains_key(key));
+            let kind = (
+                &key.0,
+                named,
+                partition.log_end() > 0,
+                partition.has_uncopied_write(),
+                self.traffic.is_busy(key),
+            );
 
             let holders =
                 (0..nodes.len()).filter(|index| partition.state.replicas.contains(&nodes[*index].id));
@@ -176,11 +190,7 @@ impl Targets<'_> {
             }
         }
 
-        let classes = number(nodes.iter().zip(&alone).zip(replicas).map(|((node, own), replicas)| {
-            let zone =
-                nodes.iter().zip(&alone).filter(|(other, _)| cluster.zone_of(other) == cluster.zone_of(node));
-            (own, sorted(zone.map(|(_, class)| class)), replicas)
-        }));
+        let classes = number(alone.iter().zip(replicas));
         nodes.iter().map(|node| node.name.as_str()).zip(classes).collect()
     }
 }

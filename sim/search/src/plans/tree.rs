@@ -1,18 +1,28 @@
 //! The tree of plans: the moments, faults and repairs that can follow a branch.
 
-use scenario::Duration;
-use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use scenario::Duration;
+use scenario::fault::{Action, FaultKind};
+use sim::runner::environment::view::SimView;
+
+use super::aim::Aim;
+use super::base::Base;
 use super::baseline::Baseline;
-use super::branch::{Action, Branch, Moment, Repair};
+use super::branch::{Branch, LastAction, Repair};
 use super::error::SearchError;
 use super::executor::Executor;
-use super::fault::Fault;
 use super::moments;
-use super::options::{FaultKind, MomentKind, SearchOptions};
+use super::options::{MomentKind, SearchOptions};
+use super::probes::{Probes, output_of};
+use super::reduce::{self, Scale};
+use super::settled::{Reach, has_waiting_client};
 use super::snapshot::Snapshot;
-use super::targets::{self, Targets, Traffic};
-use super::timing::{Timing, wait};
+use super::state_key::{self, Future, Visited};
+use super::subjects::{Subject, Subjects};
+use super::targets::{Targets, Traffic};
+use super::timing::Timing;
 
 /// The plan without faults lasts as long as those of two, so that they are not blamed for what only takes time.
 const CONTROL_SETTLINGS: u64 = 4;
@@ -21,151 +31,316 @@ pub struct Tree {
     pub executor: Executor,
     pub options: SearchOptions,
     pub root: Branch,
+    /// `None` if the run ends without any fault.
+    pub root_state: Option<Arc<Snapshot>>,
+    pub subjects: Arc<Subjects>,
+    pub traffic: Arc<Traffic>,
+    pub broken: BTreeMap<Subject, String>,
+    pub idle: BTreeSet<Subject>,
     /// Whether nodes in equal roles are one target.
     pub uses_symmetry: bool,
-    /// The kinds of faults that have a target at the root.
-    pub possible_kinds: Vec<FaultKind>,
-    traffic: Traffic,
+    /// Nodes that differ only in their names and zones have the same number.
+    pub profiles: BTreeMap<String, usize>,
     /// The steps after the last repair.
-    recovery: Vec<Value>,
+    recovery: Vec<Action>,
 }
 
 impl Tree {
-    pub fn new(executor: Executor, options: &SearchOptions) -> Result<Tree, SearchError> {
-        let Baseline { root, state, traffic, recovery } = Baseline::of(&executor)?;
-        let mut tree = Tree {
+    pub fn new(
+        (base, probes): (Base, Probes),
+        scale: Scale,
+        seed: u64,
+        options: &SearchOptions,
+    ) -> Result<Tree, SearchError> {
+        let subjects = Subjects::of(&base.scenario, probes);
+        let executor = Executor::new(base, seed, options);
+        let Baseline { root, state, mut traffic, recovery, broken, idle } =
+            Baseline::of(&executor, &subjects, !options.is_audit())?;
+
+        // Partitions on the same brokers change together.
+        if let Some(state) = state.as_ref().filter(|_| scale == Scale::Core) {
+            let mut lists = BTreeSet::new();
+            let is_first =
+                |key: &&_| state.partitions.get(*key).is_some_and(|it| lists.insert(&it.state.replicas));
+            traffic.focus = Some(traffic.partitions.iter().filter(is_first).cloned().collect());
+        }
+
+        let mut known = BTreeMap::new();
+        let profiles = executor.base.scenario.cluster.nodes.iter().map(|node| {
+            let config = Vec::from_iter(node.config.iter().filter(|(key, _)| *key != "broker.rack"));
+            (
+                node.name.clone(),
+                reduce::number(
+                    &mut known,
+                    ([node.broker, node.controller, node.voter], config, node.restart),
+                ),
+            )
+        });
+        Ok(Tree {
             options: options.clone(),
             root,
-            uses_symmetry: options.prunes && !targets::singles_out_nodes(&executor.base),
-            possible_kinds: Vec::new(),
-            traffic,
+            root_state: state,
+            subjects: Arc::new(subjects),
+            traffic: Arc::new(traffic),
+            broken,
+            idle,
+            uses_symmetry: options.shortcuts && !reduce::singles_out_nodes(&executor.base),
+            profiles: profiles.collect(),
             recovery,
             executor,
-        };
+        })
+    }
 
-        let has_target = |kind: &FaultKind| {
-            state.as_ref().is_none_or(|state| !tree.targets(&tree.root, state).faults(&[*kind]).is_empty())
-        };
-        tree.possible_kinds = options.faults.iter().copied().filter(has_target).collect();
-        if tree.possible_kinds.is_empty() {
-            let names: Vec<&str> = options.faults.iter().map(|kind| kind.name()).collect();
-            return Err(SearchError::NoTarget(names.join(", ")));
-        }
-        Ok(tree)
+    pub fn base(&self) -> &Base {
+        &self.executor.base
     }
 
     pub fn timing(&self) -> &Timing {
-        &self.executor.base.timing
+        &self.base().timing
     }
 
-    fn targets<'a>(&'a self, branch: &'a Branch, state: &'a Snapshot) -> Targets<'a> {
-        Targets { scenario: &self.executor.base.scenario, traffic: &self.traffic, branch, state }
+    /// Returns the branch with which the plans of that many faults begin.
+    pub fn root(&self, faults: usize) -> Branch {
+        let mut root = self.root.clone();
+        root.is_patient = faults < 2 || self.timing().is_patient;
+        root
+    }
+
+    pub fn targets<'a>(&'a self, branch: &'a Branch, state: &'a Snapshot) -> Targets<'a> {
+        let base = self.base();
+        Targets {
+            base,
+            scenario: &base.scenario,
+            probes: &self.subjects.probes,
+            traffic: &self.traffic,
+            branch,
+            state,
+        }
+    }
+
+    fn looks_into_runs(&self) -> bool {
+        self.options.shortcuts && self.executor.clones
+    }
+
+    /// Returns the branch once its run has settled, and notes what is down then.
+    pub fn settle(&self, branch: &mut Branch) -> Result<Branch, SearchError> {
+        let timing = *self.timing();
+        let (subjects, traffic, is_patient) =
+            (self.subjects.clone(), self.traffic.clone(), branch.is_patient);
+        let is_over = move |view: &SimView<'_>, time: Duration| {
+            let milestones =
+                &view.runner.observer.milestones.as_ref().expect("a search records milestones").0;
+            let is_recent = |(at, _): &(world::SimTime, _)| view.world.now().since(*at).0 < timing.quiet.0;
+            time >= timing.settling
+                || time >= timing.quiet
+                    && !milestones.last().is_some_and(is_recent)
+                    && !has_waiting_client(view, &subjects, is_patient)
+                    && !Reach::of(view).has_pending_timer(&traffic)
+        };
+
+        // The timers of a held request, and those of a dead client, are not visible from outside.
+        let is_visible = |aim: &Aim| !matches!(aim.kind, FaultKind::NodeRequestDelay | FaultKind::ClientKill);
+        let mut early = None;
+        if self.looks_into_runs() && branch.faults_in_effect().all(is_visible) {
+            early = self.executor.wait_until(branch, is_over)?;
+        }
+        let mut settled = early.unwrap_or_else(|| branch.at(moments::settled(timing.settling)));
+
+        // Without a clone, looking would cost a whole run.
+        let can_look = self.executor.clones || !self.options.clones;
+        if can_look && !branch.repairs.is_empty() && !branch.faults_in_effect().any(Aim::stalls_any_cluster) {
+            let run = self.executor.advance(&mut settled)?;
+            for (subject, stop) in
+                run.iter().flat_map(|run| run.inspect(|view| Reach::of(view).stops(&self.subjects)))
+            {
+                settled.stops.entry(subject).or_insert((Arc::new(stop), settled.steps.len()));
+            }
+        }
+        Ok(settled)
+    }
+
+    /// Returns false if the state of a branch is equal to one that has been searched further.
+    pub fn is_new(
+        &self,
+        branch: &mut Branch,
+        future: Future,
+        visited: &mut Visited,
+    ) -> Result<bool, SearchError> {
+        // The other moments are in the middle of something that the key does not have.
+        let is_comparable =
+            matches!(branch.moment(), MomentKind::Settled | MomentKind::Isr | MomentKind::Election);
+        if !self.looks_into_runs() || !is_comparable && branch.last_action != LastAction::None {
+            return Ok(true);
+        }
+        let Some(run) = self.executor.advance(branch)? else { return Ok(true) };
+        Ok(visited
+            .is_new(run.inspect(|view| state_key::key(self, branch, view, future)), branch.faults.len()))
+    }
+
+    /// Returns the branch at each moment at which the first of that many faults can strike.
+    pub fn first_moments(&self, faults: usize) -> Result<Vec<Branch>, SearchError> {
+        let root = self.root(faults);
+        let writes = self.at_writes(&root, self.options.first_moments(faults), &self.traffic)?;
+        Ok([vec![root], writes].concat())
     }
 
     /// Returns the branch at each moment after its last action at which a fault or a repair can follow.
-    ///
-    /// `faults` is the number of faults in the plans that are sought.
-    pub fn moments(&self, branch: &Branch, faults: usize) -> Result<Vec<Branch>, SearchError> {
-        if branch.last_action == Action::None {
-            let writes = self.at_write(branch, None, self.options.first_moments(faults))?;
-            return Ok([vec![branch.clone()], writes].concat());
-        }
-
+    pub fn moments(&self, branch: &mut Branch) -> Result<Vec<Branch>, SearchError> {
         let mut kinds = self.options.moments.clone();
         if !branch.repairs.is_empty() {
             kinds.extend(&self.options.repairs);
         }
-        let mut all = self.at_moments(branch, &kinds)?;
+        let mut all = self.at_moments(branch, &kinds, &self.traffic)?;
 
         // After its last milestone, a repaired cluster only stays as it is.
         let has_milestone = all.iter().any(|it| it.moment().is_milestone());
         let sees_recovery = kinds.contains(&MomentKind::Isr) && has_milestone;
-        if self.options.prunes && branch.repairs.is_empty() && sees_recovery {
+        if self.options.shortcuts && branch.repairs.is_empty() && sees_recovery {
             all.retain(|it| it.moment() != MomentKind::Settled);
         }
         Ok(all)
     }
 
-    fn at_moments(&self, branch: &Branch, kinds: &[MomentKind]) -> Result<Vec<Branch>, SearchError> {
+    pub fn at_moments(
+        &self,
+        branch: &mut Branch,
+        kinds: &[MomentKind],
+        traffic: &Traffic,
+    ) -> Result<Vec<Branch>, SearchError> {
+        if kinds.iter().all(|kind| *kind == MomentKind::AtOnce) {
+            return Ok(vec![branch.at(moments::at_once())]);
+        }
+        let mut settled = self.settle(branch)?;
         let mut all = vec![branch.at(moments::at_once())];
-        let moment = moments::settled(self.timing());
-        let mut settled = branch.at(moment.clone());
 
         if kinds.iter().any(|kind| kind.is_milestone()) {
             // The failure must be reported, whether or not this moment was asked for.
-            let Some(state) = self.executor.visit(&mut settled)? else { return Ok(vec![settled]) };
-            let found = moments::of_milestones(&state, kinds, &self.traffic, self.timing());
+            let Some(run) = self.executor.advance(&mut settled)? else { return Ok(vec![settled]) };
+            let Some(Action::Wait(waited)) = settled.moment.as_ref().map(|it| &it.steps[0].action) else {
+                unreachable!("a run settles in a wait")
+            };
+            let found = run.inspect(|view| {
+                let all = &view.runner.observer.milestones.as_ref().expect("a search records milestones").0;
+                let first = all.partition_point(|(at, _)| at.0 + waited.0 <= view.world.now().0);
+                moments::of_milestones(&all[first..], kinds, traffic, self.timing())
+            });
             all.extend(found.into_iter().map(|moment| branch.at(moment)));
         }
 
-        let writes = self.at_write(&settled, Some(&moment), kinds)?;
+        let writes = self.at_writes(&settled, kinds, traffic)?;
         all.push(settled);
         all.extend(writes);
         all.retain(|it| kinds.contains(&it.moment()));
         Ok(all)
     }
 
-    /// Returns the moments within the next write, if one is replicated. `after` is the moment at which the branch is.
-    fn at_write(
+    /// Returns the moments within the next writes, if one is replicated. The probes' writes cannot be harmed there.
+    pub fn at_writes(
         &self,
         branch: &Branch,
-        after: Option<&Moment>,
         kinds: &[MomentKind],
+        traffic: &Traffic,
     ) -> Result<Vec<Branch>, SearchError> {
-        let is_wanted = kinds.contains(&MomentKind::Appended) || kinds.contains(&MomentKind::Copied);
-        let Some(partition) = self.traffic.partitions.first().filter(|_| is_wanted) else {
-            return Ok(Vec::new());
-        };
+        let scenario = &self.base().scenario;
+        let mut own =
+            scenario.clients.iter().filter(|client| !self.subjects.probes.clients.contains(&client.name));
+        let has_writer = self.base().is_rigid() || own.any(|client| output_of(&client.kind).is_some());
 
-        let mut all: Vec<Branch> = Vec::new();
-        for mut moment in moments::of_write(partition, self.timing()) {
-            if let Some(after) = after {
+        let mut wanted = Vec::new();
+        if has_writer && kinds.contains(&MomentKind::Appended) {
+            wanted.extend(moments::appended(scenario, self.timing(), branch.steps.len()));
+        }
+        if has_writer && kinds.contains(&MomentKind::Copied) {
+            let replicated = |key: &&_| {
+                self.root_state.iter().any(|it| it.partitions.get(*key).is_some_and(|it| it.ends.len() > 1))
+            };
+            wanted.extend(
+                traffic.partitions.iter().find(replicated).map(|key| moments::copied(key, self.timing())),
+            );
+        }
+
+        let mut all = Vec::new();
+        for mut moment in wanted {
+            if let Some(after) = &branch.moment {
                 moment.phrase = format!("{}, {}", after.phrase, moment.phrase);
             }
-            let mut next = all.last().unwrap_or(branch).at(moment);
-            if self.executor.visit(&mut next)?.is_some_and(|state| state.gave_up) {
-                break;
+            let is_copied = moment.kind == MomentKind::Copied;
+            let mut next = branch.at(moment);
+            let is_reached = |state: Snapshot| {
+                if is_copied {
+                    !state.gave_up
+                } else {
+                    state.partitions.values().any(|it| it.has_uncopied_write())
+                }
+            };
+            if self.executor.visit(&mut next)?.is_none_or(is_reached) {
+                all.push(next);
             }
-            all.push(next);
         }
-        all.retain(|it| kinds.contains(&it.moment()));
         Ok(all)
     }
 
-    /// Returns a branch for each fault that can strike at the moment at which `branch` is.
-    pub fn faults(&self, branch: &Branch, state: &Snapshot) -> Vec<Branch> {
-        if branch.last_action != Action::None && !self.options.moments.contains(&branch.moment()) {
+    /// Returns the faults that can strike at the moment at which `branch` is, in a plan of that many faults.
+    pub fn faults(&self, branch: &Branch, state: &Snapshot, faults: usize) -> Vec<Aim> {
+        if branch.last_action != LastAction::None && !self.options.moments.contains(&branch.moment()) {
             return Vec::new();
         }
 
         let targets = self.targets(branch, state);
-        let mut faults = targets.faults(&self.options.faults);
-        if self.options.prunes && branch.moment() == MomentKind::AtOnce {
-            faults.retain(|fault| !self.has_other_order(branch, fault));
+        let mut all = targets.faults(&self.options);
+        all.retain(|aim| !aim.stands_alone() || faults == 1 && branch.moment.is_none());
+        // A fault that waits for a request would prolong the hold.
+        if branch.moment() == MomentKind::Appended {
+            all.retain(|aim| !aim.awaits_request());
         }
-        if self.uses_symmetry {
-            targets.retain_representatives(&mut faults);
+        if !self.options.shortcuts {
+            return all;
         }
-        faults.into_iter().map(|fault| branch.with_fault(targets.aim(fault), self.timing())).collect()
+
+        match branch.moment() {
+            MomentKind::AtOnce => all.retain(|aim| !self.has_other_order(branch, aim)),
+            // A write is at risk only while its leader fails.
+            moment @ (MomentKind::Appended | MomentKind::Copied) => {
+                let is_written = |(key, it): &(&_, &super::snapshot::Partition)| match moment {
+                    MomentKind::Appended => it.has_uncopied_write(),
+                    _ => it.log_end() > it.high_watermark && self.traffic.is_busy(key),
+                };
+                let leaders = BTreeSet::from_iter(
+                    state.partitions.iter().filter(is_written).map(|(_, it)| it.state.leader),
+                );
+                let leaders =
+                    self.base().scenario.cluster.nodes.iter().filter(|node| leaders.contains(&node.id));
+                let leaders = Vec::from_iter(leaders.map(|node| &node.name));
+                all.retain(|aim| aim.nodes.iter().any(|node| leaders.contains(&node)));
+            }
+            _ => {}
+        }
+        if faults > 1 {
+            targets.retain_distinct_clients(&mut all);
+        }
+        // An audit names each single fault that does harm.
+        if self.uses_symmetry && (faults > 1 || !self.options.is_audit()) {
+            targets.retain_distinct_nodes(&mut all);
+        }
+        all
     }
 
     /// Returns true if another plan has this fault just before the last action, and no time passes between the two.
-    fn has_other_order(&self, branch: &Branch, fault: &Fault) -> bool {
-        let Some(last) = branch.faults.last() else { return false };
-        let kind = fault.kind();
-        let shares_node = last.nodes().iter().any(|node| fault.nodes().contains(node));
+    fn has_other_order(&self, branch: &Branch, aim: &Aim) -> bool {
+        let Some(last) = branch.aims().next_back() else { return false };
+        let shares_node = last.nodes.iter().any(|node| aim.nodes.contains(node));
 
         let can_swap = match branch.last_action {
             // A repair of the network would end the cut too, and a node that does not run is no target.
-            Action::Repair(moment) => {
+            LastAction::Repair(moment) => {
                 let is_tried = self.options.moments.contains(&moment)
                     && self.options.repairs.contains(&MomentKind::AtOnce);
-                let pauses_it = |it: &Fault| matches!(it, Fault::Pause(node) if fault.nodes().contains(node));
-                is_tried && !kind.must_last() && !branch.faults.iter().any(pauses_it)
+                let pauses_it = |it: &Aim| it.kind == FaultKind::Pause && aim.nodes.contains(&it.target);
+                is_tried && !aim.must_last() && !branch.aims().any(pauses_it)
             }
-            _ => kind < last.kind() && !shares_node && !last.kind().takes_time(),
+            _ => aim.kind < last.kind && !shares_node && !last.takes_time(),
         };
-        can_swap && !kind.takes_time()
+        can_swap && !aim.takes_time()
     }
 
     /// Returns a branch for each repair at the moment at which `branch` is, if repairs are tried at that moment.
@@ -175,57 +350,75 @@ impl Tree {
 
     /// Returns true if the last fault has waited in vain for a request to hit.
     pub fn has_missed(&self, branch: &mut Branch) -> Result<bool, SearchError> {
-        let has_waited = branch.last_action == Action::Fault
-            && matches!(branch.faults.last(), Some(Fault::LostResponse(_)));
-        Ok(has_waited && self.executor.visit(branch)?.is_some_and(|state| state.gave_up))
+        if branch.last_action != LastAction::Fault
+            || !branch.aims().next_back().is_some_and(Aim::awaits_request)
+        {
+            return Ok(false);
+        }
+        // The fault's last wait is the one for the request.
+        let is_in_vain = |view: &SimView<'_>| {
+            let wait = view.runner.reports.iter().rfind(|step| step.verb == account::VerbKind::Expect);
+            wait.is_some_and(|step| step.gave_up)
+        };
+        Ok(self.executor.advance(branch)?.is_some_and(|run| run.inspect(is_in_vain)))
     }
 
-    /// A broker that starts without its controllers halts after a while. The last repair starts it again.
-    fn with_halted_brokers_started(&self, branch: &Branch) -> Result<Branch, SearchError> {
-        let mut branch = branch.clone();
-        let is_controller = |name: &String| {
-            self.executor.base.scenario.cluster.nodes.iter().any(|node| node.controller && node.name == *name)
-        };
-        let hides_controllers =
-            |fault: &Fault| fault.kind().must_last() || fault.nodes().iter().any(is_controller);
-        let may_have_halted = branch.faults.len() > 1 && branch.faults.iter().any(hides_controllers);
-        if !may_have_halted || self.executor.base.has_own_faults() {
-            return Ok(branch);
+    /// Returns the whole plan of a branch that has no fault in effect.
+    pub fn ended(&self, mut branch: Branch) -> Result<Branch, SearchError> {
+        let timing = self.timing();
+        if branch.last_action == LastAction::None {
+            let has_clients = self.base().scenario.clients.len() > self.subjects.probes.clients.len();
+            let time = if has_clients { CONTROL_SETTLINGS * timing.calm.0 } else { timing.spreading.0 };
+            return Ok(branch.then([Action::Wait(Duration(time))]));
+        }
+        if branch.last_action == LastAction::Fault {
+            return self.settle(&mut branch);
         }
 
-        let Some(state) = self.executor.visit(&mut branch)? else { return Ok(branch) };
-        let mut targets = branch.faults.iter().flat_map(Fault::nodes);
-        let has_halted = targets.any(|node| !state.running.contains(node));
-        Ok(branch.then(has_halted.then(|| json!({ "start": "brokers" }))))
+        // A broker that starts without its controllers halts after a while. The last repair starts it again.
+        let cluster = &self.base().scenario.cluster;
+        let is_controller =
+            |name: &String| cluster.nodes.iter().any(|node| node.controller && node.name == *name);
+        let hides_controllers = |aim: &Aim| aim.must_last() || aim.nodes.iter().any(is_controller);
+        if branch.faults.len() > 1 && branch.aims().any(hides_controllers) && !self.base().has_own_faults() {
+            let nodes = Vec::from_iter(branch.aims().flat_map(|aim| aim.nodes.clone()));
+            let has_halted = |view: &SimView<'_>| {
+                nodes
+                    .iter()
+                    .filter_map(|node| view.world.proc(node))
+                    .any(|it| view.world.state(it) == world::ProcState::Halted)
+            };
+            if self.executor.advance(&mut branch)?.is_some_and(|run| run.inspect(has_halted)) {
+                branch = branch.then([Action::Start("brokers".into())]);
+            }
+        }
+        Ok(branch.then(self.recovery.iter().cloned()))
     }
 
     /// Passes each whole plan to `finish` that adds only repairs to `branch`.
     pub fn for_each_ending(
         &self,
-        branch: &Branch,
+        mut branch: Branch,
+        visited: &mut Visited,
         finish: &mut dyn FnMut(&Branch) -> Result<(), SearchError>,
     ) -> Result<(), SearchError> {
-        let settled = || branch.at(moments::settled(self.timing()));
         if branch.repairs.is_empty() {
-            return finish(&match branch.last_action {
-                Action::Repair(_) => {
-                    self.with_halted_brokers_started(branch)?.then(self.recovery.iter().cloned())
-                }
-                Action::Fault => settled(),
-                Action::None => branch.then([wait(Duration(CONTROL_SETTLINGS * self.timing().settling.0))]),
-            });
+            return finish(&self.ended(branch)?);
         }
 
-        let mut moments = self.at_moments(branch, &self.options.repairs)?;
+        let mut moments = self.at_moments(&mut branch, &self.options.repairs, &self.traffic)?;
         if moments.iter().all(|moment| possible_repairs(moment).is_empty()) {
-            moments = vec![settled()];
+            moments = vec![self.settle(&mut branch)?];
         }
         for mut moment in moments {
-            if moment.repairs.len() > 1 && moment.moment() != MomentKind::AtOnce {
-                self.executor.share(&mut moment)?;
+            let repaired = possible_repairs(&moment).len();
+            if repaired == 0
+                || branch.faults.len() > 1 && !self.is_new(&mut moment, Future::OnlyRepairs, visited)?
+            {
+                continue;
             }
             for repaired in possible_repairs(&moment) {
-                self.for_each_ending(&repaired, finish)?;
+                self.for_each_ending(repaired, visited, finish)?;
             }
         }
         Ok(())
@@ -234,20 +427,26 @@ impl Tree {
 
 /// Repairs all faults together, and then each one alone.
 fn possible_repairs(branch: &Branch) -> Vec<Branch> {
-    if matches!(branch.last_action, Action::Repair(_)) && branch.moment() == MomentKind::AtOnce {
+    if matches!(branch.last_action, LastAction::Repair(_)) && branch.moment() == MomentKind::AtOnce {
         return Vec::new();
     }
 
-    let mut distinct: Vec<&Repair> = Vec::new();
-    for repair in &branch.repairs {
-        if distinct.iter().all(|other| other.step != repair.step) {
-            distinct.push(repair);
-        }
-    }
+    let distinct = distinct_repairs(branch);
     let is_due =
-        |repair: &&Repair| branch.repairs.iter().all(|it| it.step != repair.step || !it.is_premature);
+        |repair: &&Repair| branch.repairs.iter().all(|it| it.action != repair.action || !it.is_premature);
 
     let together = (distinct.len() > 1).then_some(distinct.as_slice());
     let choices = together.into_iter().chain(distinct.chunks(1));
     choices.filter(|choice| choice.iter().all(is_due)).map(|choice| branch.with_repairs(choice)).collect()
+}
+
+/// One step can repair several faults.
+pub fn distinct_repairs(branch: &Branch) -> Vec<&Repair> {
+    let mut distinct: Vec<&Repair> = Vec::new();
+    for repair in &branch.repairs {
+        if distinct.iter().all(|other| other.action != repair.action) {
+            distinct.push(repair);
+        }
+    }
+    distinct
 }

@@ -7,7 +7,7 @@ use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use client::config::ClientKind::{Consumer, Producer};
 use client::workload::PoisonEffect;
 use scenario::mutants::Mutant;
-use scenario::{Cluster, NodeDef, RollUntil, Scenario, Step, Verb};
+use scenario::{ClientKind, Cluster, Commit, NodeDef, RollUntil, Scenario, Step, Verb};
 
 use super::nodes;
 use super::settings::{Companion, SettingRow, row_of};
@@ -41,6 +41,10 @@ pub enum Change {
     },
     /// Makes a consumer catch the error of each record that would end it.
     SkipFatalRecords {
+        client: String,
+    },
+    /// Makes a consumer commit its records after it has processed them.
+    CommitAfterProcessing {
         client: String,
     },
     WithoutMutant(Mutant),
@@ -214,6 +218,7 @@ impl Change {
             Change::SkipFatalRecords { .. } => {
                 "a skipped record is never processed, unless it goes to a dead-letter topic"
             }
+            Change::CommitAfterProcessing { .. } => "a member that dies has some records processed twice",
             Change::WithoutMutant(_) => return None,
             Change::Step { edit, .. } => match edit {
                 StepEdit::StopInsteadOfKill => "a shutdown takes longer, and a crash still causes the outage",
@@ -253,6 +258,14 @@ impl Change {
 
                 let new = "an error handler that skips fatal records".to_owned();
                 (poison.len() < count).then(|| Applied::new(new, "in", client.clone()))
+            }
+            Change::CommitAfterProcessing { client } => {
+                let own = scenario.clients.iter_mut().find(|it| it.name == *client)?;
+                let ClientKind::Consumer { commit: commit @ Commit::Before, .. } = &mut own.kind else {
+                    return None;
+                };
+                *commit = Commit::After;
+                Some(Applied::new("\"commit\": \"after\"".to_owned(), "for", client.clone()))
             }
             Change::WithoutMutant(mutant) => {
                 // A mirror has the client mutants of all its clusters.

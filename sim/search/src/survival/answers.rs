@@ -1,19 +1,15 @@
 //! Adds up the results of plans without keeping them. The order in which they are added does not matter.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use account::{Finding, RunReport, Severity, Verdict, ViolationReport};
-use checkers::Checker;
+use checkers::ExemptionKind;
+use scenario::fault::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use crate::plans::{FaultPlan, Question};
-use crate::sweep::explanation;
-use crate::sweep::failures::{FailureKind, Failures};
+use crate::plans::{Damage, FaultPlan, Harm, Impact, PlanResult, PlanSearch, Question, Subject, Weight};
 use crate::sweep::summary::RunSummary;
-
-/// The number of kinds of failure under [`Question::Checks`] that get a counter-example in each case.
-pub const MAX_FAILURE_KINDS: usize = 5;
 
 /// A plan that has been run.
 #[derive(Clone, Debug)]
@@ -35,6 +31,106 @@ pub struct PlanEntry {
     pub plan: FaultPlan,
     pub broken: Vec<Question>,
     pub undecided: Vec<Question>,
+    #[serde(default)]
+    pub impacts: Vec<(Subject, Impact)>,
+}
+
+impl TriedPlan {
+    /// `place` is the plan's level, its batch, and its index in that batch.
+    pub fn new(
+        result: PlanResult,
+        number: u64,
+        (level, batch, index_in_batch): (u32, u64, u32),
+    ) -> TriedPlan {
+        let PlanResult { plan, summary, impacts, broken, undecided } = result;
+        let impacts = impacts.into_iter().collect();
+        TriedPlan {
+            entry: PlanEntry { number, level, batch, index_in_batch, plan, broken, undecided, impacts },
+            summary,
+        }
+    }
+
+    /// Orders the plans of one case by their faults, and then as a sweep without shards tries them.
+    pub fn order(&self) -> (u32, u32, u64, u64, u32) {
+        let entry = &self.entry;
+        (entry.plan.faults, entry.level, self.summary.seed, entry.batch, entry.index_in_batch)
+    }
+
+    pub fn impact_on(&self, subject: &Subject) -> Option<&Impact> {
+        self.entry.impacts.iter().find(|(own, _)| own == subject).map(|(_, impact)| impact)
+    }
+}
+
+/// One harm that faults of certain kinds do to one subject.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HarmKey {
+    pub subject: Subject,
+    pub damage: Damage,
+    /// Sorted, with one for each fault.
+    pub kinds: Vec<FaultKind>,
+}
+
+impl HarmKey {
+    pub(super) fn exemption(&self) -> Option<ExemptionKind> {
+        let label = self.damage.exemption.as_deref()?;
+        ExemptionKind::ALL.iter().copied().find(|kind| kind.label() == label)
+    }
+
+    /// Returns true if the harm has come from disks that lost records.
+    pub(super) fn is_lost_with_disks(&self) -> bool {
+        match self.exemption() {
+            Some(kind) => matches!(
+                kind,
+                ExemptionKind::PowerLoss | ExemptionKind::WipedDisk | ExemptionKind::WithoutElr
+            ),
+            None => {
+                self.damage.harm == Harm::Loss && self.damage.weight != Weight::Bug && !self.kinds.is_empty()
+            }
+        }
+    }
+}
+
+/// Returns true if each fault of `part` has one of its kind in `whole`. Both are sorted.
+pub(super) fn is_part_of(part: &[FaultKind], whole: &[FaultKind]) -> bool {
+    let mut rest = whole.iter();
+    part.iter().all(|kind| rest.any(|other| other == kind))
+}
+
+/// A plan that stands for others.
+#[derive(Clone, Debug)]
+pub struct Example {
+    pub tried: Arc<TriedPlan>,
+    /// The subject on which it was measured: the one in question, or an equal one.
+    pub simulated: Subject,
+}
+
+impl Example {
+    pub fn impact(&self) -> &Impact {
+        self.tried.impact_on(&self.simulated).expect("an example has an impact on its subject")
+    }
+
+    pub fn faults(&self) -> u32 {
+        self.tried.entry.plan.faults
+    }
+
+    /// Of two outages, the longer shows more. Of anything else, the first plan is the simplest.
+    fn is_better_than(&self, other: &Example, is_outage: bool) -> bool {
+        let key = |it: &Example| {
+            let milliseconds = if is_outage { (it.impact().down_seconds * 1e3) as u64 } else { 0 };
+            let plan = &it.tried.entry.plan;
+            (plan.faults, is_outage && plan.replay_name().is_none(), Reverse(milliseconds), it.tried.order())
+        };
+        key(self) < key(other)
+    }
+}
+
+/// What the plans of one fault have done to one subject.
+#[derive(Debug, Default)]
+pub struct SingleFaults {
+    /// The faults that have harmed it, by their kinds and names.
+    pub harmful: BTreeSet<(FaultKind, String)>,
+    /// Its longest outage that does not depend on the clients' own timeouts.
+    pub longest: Option<Example>,
 }
 
 /// The answers of a sweep of plans.
@@ -43,18 +139,21 @@ pub struct Survival {
     pub max_faults: u32,
     /// All plans of up to this many faults have been added. In a shard, that means all of its own.
     pub complete_faults: Option<u32>,
+    /// False after the lines of an earlier release, which do not say what a plan has harmed.
+    pub has_subjects: bool,
     /// In the order of the sweep's cases.
     pub cases: Vec<CaseAnswers>,
 }
 
 /// The answers for one case, over all seeds.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct CaseAnswers {
-    /// Sentences on what the search enumerates, and what it does not.
-    pub scope: Vec<String>,
+    pub subjects: BTreeSet<Subject>,
     /// The number of plans, by their number of faults.
     pub plans: BTreeMap<u32, u64>,
     pub answers: Vec<Answer>,
+    pub harms: BTreeMap<HarmKey, Example>,
+    pub single_faults: BTreeMap<Subject, SingleFaults>,
 }
 
 /// What the plans of one case show about one question.
@@ -63,119 +162,21 @@ pub struct Answer {
     pub question: Question,
     pub broken_plans: u64,
     pub undecided_plans: u64,
-    /// The fewest faults of an undecided plan.
+    /// The fewest faults of a plan that has broken the question, and of one that has left it undecided.
+    pub fails_with: Option<u32>,
     undecided_with: Option<u32>,
-    /// The first plan that breaks the question. [`Question::Checks`] has the first of each kind of failure, in order.
-    examples: Vec<TriedPlan>,
-    /// Of the plans that fail for the question, the first with the most serious verdict.
-    worst: Option<TriedPlan>,
-}
-
-/// A plan that the report shows.
-#[derive(Debug)]
-pub struct CounterExample {
-    pub tried: TriedPlan,
-    /// The questions under which it is shown. It may break others too.
-    pub questions: Vec<Question>,
-    /// The path of its scenario, once that is written.
-    pub file: Option<String>,
-    /// The command that runs the file.
-    pub reproduce: Option<String>,
-    /// The path of its HTML page.
-    pub page: Option<String>,
-    /// The report of its scenario, if that was run.
-    pub report: Option<RunReport>,
-}
-
-impl CounterExample {
-    /// Returns the finding with which the plan breaks a question. Its line is one of the user's file.
-    pub fn finding(&self, question: &Question) -> Finding {
-        let run = &self.tried.summary;
-        let report = self.report.as_ref();
-        let of_checker =
-            |checker: Checker| explanation::of_violation(report?, |it| it.name == checker.name());
-        let found = match question {
-            Question::Loss => of_checker(Checker::LostWrite),
-            Question::Duplicates => of_checker(Checker::Duplicate),
-            Question::Invariant(name) => report.and_then(|report| explanation::of_invariant(report, name)),
-            // An invariant has its own question, so something else has broken this one.
-            Question::Checks if matches!(run.failure, Some(FailureKind::Invariant { .. })) => {
-                let is_other = |it: &ViolationReport| it.guaranteed && it.invariant().is_none();
-                let other = report.and_then(|report| explanation::of_violation(report, is_other));
-                other.or_else(|| Some(explanation::of_failure(run, report)))
-            }
-            Question::Checks => Some(explanation::of_failure(run, report)),
-        };
-        let mut finding = found.unwrap_or_else(|| Finding {
-            claim: question.breach(),
-            what: if self.tried.fails(question) { run.reason.clone() } else { String::new() },
-            ..Finding::default()
-        });
-
-        // The report has the lines of the plan's file, and the summary those of the user's file.
-        let broken = |name: &str| match report {
-            Some(report) => {
-                finding.violations.iter().any(|it| report.violations[*it].invariant() == Some(name))
-            }
-            None => *question == Question::Invariant(name.to_owned()),
-        };
-        let invariant = run.invariants.iter().find(|it| broken(&it.name));
-        finding.line = Some(invariant.map_or(run.source_line, |it| it.line).max(1));
-
-        // The plan's file forbids even the harm that the user's file allows.
-        if !self.tried.fails(question) {
-            finding.severity = Severity::Allowed;
-            finding.help = None;
-        }
-        finding
-    }
-
-    /// Returns the findings of its questions, each once. One that fails the plan comes before one that is allowed.
-    pub fn findings(&self) -> Vec<Finding> {
-        let mut all = Vec::from_iter(self.questions.iter().map(|question| self.finding(question)));
-        all.sort_by_key(|finding| finding.severity);
-
-        let mut findings: Vec<Finding> = Vec::new();
-        for finding in all {
-            if findings.iter().all(|known| known.claim != finding.claim) {
-                findings.push(finding);
-            }
-        }
-        findings
-    }
-}
-
-impl TriedPlan {
-    /// Orders the plans of one case by their faults, and then as a sweep without shards tries them.
-    fn order(&self) -> (u32, u32, u64, u64, u32) {
-        let entry = &self.entry;
-        (entry.plan.faults, entry.level, self.summary.seed, entry.batch, entry.index_in_batch)
-    }
-
-    /// Returns true if the plan fails for this question. Each plan that fails does so for at least one.
-    pub fn fails(&self, question: &Question) -> bool {
-        let run = &self.summary;
-        let mut failed = self.entry.broken.iter().filter(|it| it.fails(run)).peekable();
-        match failed.peek() {
-            _ if !run.verdict.is_failure() => false,
-            Some(_) => failed.any(|it| it == question),
-            None => *question == Question::Checks,
-        }
-    }
-
-    fn failure_kind(&self) -> (Verdict, FailureKind) {
-        match Failures::key(&self.summary) {
-            // The index of a step depends on the length of the plan before it.
-            (verdict, FailureKind::Step { line, .. }) => (verdict, FailureKind::Step { index: 0, line }),
-            key => key,
-        }
-    }
 }
 
 impl Survival {
-    pub fn add(&mut self, tried: &TriedPlan) {
+    /// `searches` has that of each case for the first seed.
+    pub fn new<'a>(max_faults: u32, searches: impl IntoIterator<Item = &'a PlanSearch>) -> Survival {
+        let cases = searches.into_iter().map(CaseAnswers::new).collect();
+        Survival { max_faults, complete_faults: None, has_subjects: true, cases }
+    }
+
+    pub fn add(&mut self, tried: TriedPlan, search: &PlanSearch) {
         assert!(tried.entry.plan.faults <= self.max_faults, "a plan has at most --max-faults faults");
-        self.cases[tried.summary.case].add(tried);
+        self.cases[tried.summary.case].add(tried, |subject| search.represented_by(subject));
     }
 
     pub fn is_complete(&self) -> bool {
@@ -187,25 +188,19 @@ impl Survival {
         self.cases.iter().filter_map(|case| case.plans.get(&faults)).sum()
     }
 
-    /// Returns each plan once, by case and then the shortest first.
-    pub fn counter_examples(&self) -> Vec<CounterExample> {
-        self.cases.iter().flat_map(CaseAnswers::counter_examples).collect()
-    }
-
     /// Gives new numbers to the plans that are kept.
     pub(super) fn renumber(&mut self, number_of: impl Fn(&TriedPlan) -> u64) {
-        for answer in self.cases.iter_mut().flat_map(|case| &mut case.answers) {
-            for tried in answer.examples.iter_mut().chain(&mut answer.worst) {
-                tried.entry.number = number_of(tried);
-            }
+        for example in self.cases.iter_mut().flat_map(|case| case.harms.values_mut()) {
+            let number = number_of(&example.tried);
+            Arc::make_mut(&mut example.tried).entry.number = number;
         }
     }
 }
 
 impl CaseAnswers {
-    pub fn new(questions: Vec<Question>, scope: Vec<String>) -> CaseAnswers {
-        let answers = questions.into_iter().map(Answer::new).collect();
-        CaseAnswers { scope, plans: BTreeMap::new(), answers }
+    pub fn new(search: &PlanSearch) -> CaseAnswers {
+        let answers = search.questions().into_iter().map(Answer::new).collect();
+        CaseAnswers { subjects: search.subjects(), answers, ..CaseAnswers::default() }
     }
 
     /// Returns the most faults that any plan had.
@@ -217,23 +212,43 @@ impl CaseAnswers {
         self.plans.values().sum()
     }
 
-    fn add(&mut self, tried: &TriedPlan) {
-        let faults = tried.entry.plan.faults;
+    /// `equal_to` returns the subjects that get the results of a simulated one.
+    pub(super) fn add<'a>(&mut self, tried: TriedPlan, equal_to: impl Fn(&Subject) -> &'a [Subject]) {
+        let tried = Arc::new(tried);
+        let entry = &tried.entry;
+        let faults = entry.plan.faults;
         *self.plans.entry(faults).or_default() += 1;
 
-        for question in &tried.entry.broken {
-            self.answer_to(question).add_broken(tried);
+        let lower =
+            |fewest: &mut Option<u32>| *fewest = Some(fewest.map_or(faults, |known| known.min(faults)));
+        for question in &entry.broken {
+            let answer = self.answer_to(question);
+            answer.broken_plans += 1;
+            lower(&mut answer.fails_with);
         }
-        for question in &tried.entry.undecided {
+        for question in &entry.undecided {
             let answer = self.answer_to(question);
             answer.undecided_plans += 1;
-            answer.undecided_with = Some(answer.undecided_with.map_or(faults, |known| known.min(faults)));
+            lower(&mut answer.undecided_with);
         }
 
-        let rank = |plan: &TriedPlan| (Reverse(plan.summary.verdict.severity()), plan.order());
-        for answer in self.answers.iter_mut().filter(|answer| tried.fails(&answer.question)) {
-            if answer.worst.as_ref().is_none_or(|worst| rank(tried) < rank(worst)) {
-                answer.worst = Some(tried.clone());
+        let kinds = entry.plan.kinds();
+        for (simulated, impact) in
+            entry.impacts.iter().filter(|(_, it)| faults == 1 || !it.damages.is_empty())
+        {
+            let example = Example { tried: tried.clone(), simulated: simulated.clone() };
+            for subject in [simulated].into_iter().chain(equal_to(simulated)) {
+                for damage in &impact.damages {
+                    let key =
+                        HarmKey { subject: subject.clone(), damage: damage.clone(), kinds: kinds.clone() };
+                    let known = self.harms.entry(key).or_insert_with(|| example.clone());
+                    if example.is_better_than(known, damage.harm.question() == Question::Outage) {
+                        *known = example.clone();
+                    }
+                }
+                if faults == 1 {
+                    self.single_faults.entry(subject.clone()).or_default().add(&example);
+                }
             }
         }
     }
@@ -248,76 +263,45 @@ impl CaseAnswers {
         &mut self.answers[index]
     }
 
-    fn counter_examples(&self) -> Vec<CounterExample> {
-        let mut shown: Vec<(&TriedPlan, &Question)> = Vec::new();
-        for answer in &self.answers {
-            shown.extend(answer.examples.iter().map(|tried| (tried, &answer.question)));
-
-            // A failure needs a counter-example too: the first loss may be allowed, and only a later one forbidden.
-            let is_shown = |worst: &&TriedPlan| {
-                let mut failed = answer.examples.iter().filter(|tried| tried.fails(&answer.question));
-                failed.any(|tried| tried.summary.verdict == worst.summary.verdict)
+    /// Returns the harms that no part of their faults does too.
+    pub(super) fn minimal_harms(&self) -> Vec<(&HarmKey, &Example)> {
+        let all = Vec::from_iter(&self.harms);
+        let alike =
+            all.chunk_by(|(one, _), (next, _)| (&one.subject, &one.damage) == (&next.subject, &next.damage));
+        let minimal = alike.flat_map(|alike| {
+            let has_part = |key: &HarmKey| {
+                alike.iter().any(|(it, _)| it.kinds != key.kinds && is_part_of(&it.kinds, &key.kinds))
             };
-            shown.extend(
-                answer.worst.iter().filter(|worst| !is_shown(worst)).map(|worst| (worst, &answer.question)),
-            );
-        }
+            alike.iter().filter(move |(key, _)| !has_part(key)).copied()
+        });
+        minimal.collect()
+    }
+}
 
-        // A merge has one plan with two verdicts if its shards disagree.
-        let key = |tried: &TriedPlan| (tried.order(), tried.summary.verdict);
-        shown.sort_by_key(|(tried, _)| key(tried));
-        let of_plan = |uses: &[(&TriedPlan, &Question)]| CounterExample {
-            tried: uses[0].0.clone(),
-            questions: uses.iter().map(|(_, question)| (*question).clone()).collect(),
-            file: None,
-            reproduce: None,
-            page: None,
-            report: None,
-        };
-        shown.chunk_by(|a, b| key(a.0) == key(b.0)).map(of_plan).collect()
+impl SingleFaults {
+    fn add(&mut self, example: &Example) {
+        let plan = &example.tried.entry.plan;
+        if example.impact().damages.iter().any(|damage| damage.weight != Weight::Allowed) {
+            self.harmful.extend(plan.aims().map(|aim| (aim.kind, aim.name())));
+        }
+        if plan.is_noticed_at_once()
+            && self.longest.as_ref().is_none_or(|known| example.is_better_than(known, true))
+        {
+            self.longest = Some(example.clone());
+        }
     }
 }
 
 impl Answer {
     fn new(question: Question) -> Answer {
-        Answer {
-            question,
-            broken_plans: 0,
-            undecided_plans: 0,
-            undecided_with: None,
-            examples: Vec::new(),
-            worst: None,
-        }
-    }
-
-    fn add_broken(&mut self, tried: &TriedPlan) {
-        self.broken_plans += 1;
-
-        let kind = |plan: &TriedPlan| (self.question == Question::Checks).then(|| plan.failure_kind());
-        match self.examples.iter().position(|known| kind(known) == kind(tried)) {
-            Some(index) if self.examples[index].order() <= tried.order() => return,
-            Some(index) => self.examples[index] = tried.clone(),
-            None => self.examples.push(tried.clone()),
-        }
-        self.examples.sort_by_key(TriedPlan::order);
-        self.examples.truncate(MAX_FAILURE_KINDS);
-    }
-
-    /// Returns the worst verdict of the plans that fail for the question, if there are any.
-    pub fn failure(&self) -> Option<Verdict> {
-        self.worst.as_ref().map(|worst| worst.summary.verdict)
-    }
-
-    /// Returns the fewest faults of a plan that has broken the question.
-    pub fn fails_with(&self) -> Option<u32> {
-        self.examples.first().map(|tried| tried.entry.plan.faults)
+        Answer { question, broken_plans: 0, undecided_plans: 0, fails_with: None, undecided_with: None }
     }
 
     /// Returns the most faults up to which the question has held in every plan, if all plans of up to `complete_faults`
     /// have been tried. An undecided plan has not shown that it holds.
     pub fn survives(&self, complete_faults: Option<u32>) -> Option<u32> {
         let complete_faults = complete_faults?;
-        match self.fails_with().into_iter().chain(self.undecided_with).min() {
+        match self.fails_with.into_iter().chain(self.undecided_with).min() {
             Some(faults) => Some(faults.checked_sub(1)?.min(complete_faults)),
             None => Some(complete_faults),
         }
@@ -326,65 +310,74 @@ impl Answer {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use account::Verdict;
 
-    fn tried(faults: u32, batch: u64, verdict: Verdict, broken: &[Question]) -> TriedPlan {
-        let entry = PlanEntry {
-            number: batch,
-            level: faults,
-            batch,
-            index_in_batch: 0,
-            plan: FaultPlan { faults, description: String::new(), steps: Vec::new() },
-            broken: broken.to_vec(),
+    use super::*;
+    use crate::plans::{Aim, MomentKind, Move};
+
+    fn tried(kinds: &[FaultKind], batch: u64, weight: Option<Weight>) -> TriedPlan {
+        let strike = |kind: &FaultKind| {
+            let aim = Aim {
+                kind: *kind,
+                target: String::new(),
+                variant: String::new(),
+                role: None,
+                nodes: Vec::new(),
+            };
+            Move { moment: MomentKind::AtOnce, detail: String::new(), fault: Some(aim), repairs: Vec::new() }
+        };
+        let faults = kinds.len() as u32;
+        let damages =
+            Vec::from_iter(weight.map(|weight| Damage { harm: Harm::Loss, weight, exemption: None }));
+        let result = PlanResult {
+            plan: FaultPlan {
+                faults,
+                description: String::new(),
+                steps: Vec::new(),
+                trail: kinds.iter().map(strike).collect(),
+            },
+            summary: RunSummary::failed(0, 1, Verdict::Pass, String::new()),
+            impacts: [(Subject::Topic("a".to_owned()), Impact { damages, ..Impact::default() })].into(),
+            broken: Vec::from_iter(weight.map(|_| Question::Loss)),
             undecided: Vec::new(),
         };
-        TriedPlan { entry, summary: RunSummary::failed(0, 1, verdict, String::new()) }
+        TriedPlan::new(result, batch, (faults, batch, 0))
     }
 
     fn answers<'a>(plans: impl IntoIterator<Item = &'a TriedPlan>) -> CaseAnswers {
-        let mut case = CaseAnswers::new(vec![Question::Loss, Question::Checks], Vec::new());
-        plans.into_iter().for_each(|plan| case.add(plan));
+        let mut case = CaseAnswers::default();
+        plans.into_iter().for_each(|plan| case.add(plan.clone(), |_| &[]));
         case
     }
 
     fn shown(case: &CaseAnswers) -> Vec<u64> {
-        case.counter_examples().iter().map(|example| example.tried.entry.number).collect()
+        case.minimal_harms().iter().map(|(_, example)| example.tried.entry.number).collect()
     }
 
     #[test]
-    fn an_allowed_loss_does_not_hide_the_plan_that_fails_the_sweep() {
+    fn a_harm_hides_only_the_equal_harm_of_more_faults() {
+        use FaultKind::*;
         let plans = [
-            tried(1, 7, Verdict::Pass, &[Question::Loss]),
-            tried(2, 1, Verdict::Pass, &[Question::Loss]),
-            tried(2, 3, Verdict::Violation, &[Question::Loss]),
-            tried(2, 4, Verdict::Violation, &[Question::Loss]),
+            tried(&[Kill], 7, Some(Weight::Allowed)),
+            tried(&[Cut, Kill], 1, Some(Weight::Allowed)),
+            tried(&[Cut, Cut], 2, Some(Weight::Allowed)),
+            tried(&[Kill, Kill], 3, Some(Weight::Forbidden)),
+            tried(&[Kill, Kill], 4, Some(Weight::Forbidden)),
         ];
-        assert_eq!(shown(&answers(&plans)), [7, 3]);
-        assert_eq!(shown(&answers(plans.iter().rev())), [7, 3]);
-    }
-
-    #[test]
-    fn the_first_kinds_of_failure_are_shown_in_any_order() {
-        let plans = Vec::from_iter((0..40).map(|batch| {
-            let mut plan = tried(1, batch, Verdict::Expectation, &[Question::Checks]);
-            plan.summary.failure =
-                Some(FailureKind::Step { index: batch as usize, line: batch as usize / 2 % 8 });
-            plan
-        }));
-        assert_eq!(shown(&answers(&plans)), [0, 2, 4, 6, 8]);
-        assert_eq!(shown(&answers(plans.iter().rev())), [0, 2, 4, 6, 8]);
+        assert_eq!(shown(&answers(&plans)), [3, 7, 2]);
+        assert_eq!(shown(&answers(plans.iter().rev())), [3, 7, 2]);
     }
 
     #[test]
     fn neither_untried_nor_undecided_plans_are_survived() {
-        let mut case = answers(&[tried(3, 0, Verdict::Pass, &[Question::Loss])]);
+        let mut case = answers(&[tried(&[FaultKind::Kill; 3], 0, Some(Weight::Allowed))]);
         assert_eq!(case.answers[0].survives(Some(3)), Some(2));
         assert_eq!(case.answers[0].survives(Some(1)), Some(1));
         assert_eq!(case.answers[0].survives(None), None);
 
-        let mut undecided = tried(1, 0, Verdict::Pass, &[]);
+        let mut undecided = tried(&[FaultKind::Kill], 0, None);
         undecided.entry.undecided.push(Question::Loss);
-        case.add(&undecided);
+        case.add(undecided, |_| &[]);
         assert_eq!(case.answers[0].survives(Some(3)), Some(0));
     }
 }

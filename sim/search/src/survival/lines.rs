@@ -6,15 +6,18 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use account::Verdict;
 use account::plain::{counted, thousands};
+use checkers::Checker;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::answers::{PlanEntry, Survival, TriedPlan};
-use crate::plans::Question;
+use crate::plans::{Damage, Harm, Impact, PlanSearch, Question, Subject, Weight};
+use crate::sweep::explanation::title;
 use crate::sweep::merge::{self, BadLine, MergeError, Merged};
 use crate::sweep::plan::Plan;
 use crate::sweep::summary::{LineError, RunSummary};
@@ -48,15 +51,19 @@ fn fingerprint(sweep: &Plan) -> String {
     format!("{:016x}", xxh3_64(text.as_bytes()))
 }
 
+/// Returns the search of a seed and a case, which knows the topics that were not simulated.
+pub type SearchOf<'a> = &'a dyn Fn(u64, usize) -> Option<Arc<PlanSearch>>;
+
 /// Adds the plans of all files to `survival`. Also returns a sentence on the shortest plans that are missing, if any are.
 pub fn merge(
     sweep: &Plan,
     files: &[PathBuf],
     survival: &mut Survival,
+    search_of_run: SearchOf<'_>,
 ) -> Result<(Merged, Option<String>), MergeError> {
     let mut shards = ShardLines::default();
     for path in files {
-        merge::read_lines(path, |text| shards.add(sweep, survival, text))?;
+        merge::read_lines(path, |text| shards.add(sweep, survival, search_of_run, text))?;
     }
 
     survival.renumber(|tried| shards.seen[&search_of(tried)].range(..place_of(tried)).count() as u64);
@@ -80,6 +87,22 @@ fn search_of(tried: &TriedPlan) -> (u64, usize) {
     (tried.summary.seed, tried.summary.case)
 }
 
+/// The lines of earlier releases say only which questions a plan has broken.
+fn impact_of_questions(tried: &TriedPlan) -> Impact {
+    let run = &tried.summary;
+    let damage = |question: &Question| {
+        let (harm, fails) = match question {
+            Question::Loss => (Harm::Loss, run.fails_checker(Checker::LostWrite)),
+            Question::Duplicates => (Harm::Duplicate, run.fails_checker(Checker::Duplicate)),
+            Question::Invariant(name) => (Harm::Invariant(name.clone()), run.fails_invariant(name)),
+            Question::Checks | Question::Outage => (Harm::Check(title(run)), true),
+        };
+        Damage { harm, weight: if fails { Weight::Forbidden } else { Weight::Allowed }, exemption: None }
+    };
+    let failure = run.verdict.is_failure().then(|| run.reason.clone());
+    Impact { damages: tried.entry.broken.iter().map(damage).collect(), failure, ..Impact::default() }
+}
+
 /// What the files have said so far.
 #[derive(Default)]
 struct ShardLines {
@@ -91,7 +114,13 @@ struct ShardLines {
 }
 
 impl ShardLines {
-    fn add(&mut self, sweep: &Plan, survival: &mut Survival, text: &str) -> Result<(), BadLine> {
+    fn add(
+        &mut self,
+        sweep: &Plan,
+        survival: &mut Survival,
+        search_of_run: SearchOf<'_>,
+        text: &str,
+    ) -> Result<(), BadLine> {
         let lacks = |key| BadLine::Invalid(LineError::MissingKey(key));
         let line: Value =
             serde_json::from_str(text).map_err(|error| BadLine::Invalid(LineError::NotJson(error)))?;
@@ -107,10 +136,17 @@ impl ShardLines {
 
         let known = self.seen.entry(search_of(&tried)).or_default().entry(place_of(&tried)).or_default();
         if self.merged.add(sweep, known, &mut tried.summary, &line)? {
+            let has_impacts = line[PLAN_KEY].get("impacts").is_some();
+            survival.has_subjects &= has_impacts;
             if tried.summary.verdict == Verdict::Nondeterministic {
                 tried.entry.broken = vec![Question::Checks];
             }
-            survival.add(&tried);
+            if !has_impacts || tried.summary.verdict == Verdict::Nondeterministic {
+                tried.entry.impacts = vec![(Subject::Cluster, impact_of_questions(&tried))];
+            }
+            let search =
+                search_of_run(tried.summary.seed, tried.summary.case).ok_or_else(|| lacks("seed"))?;
+            survival.add(tried, &search);
         }
         Ok(())
     }

@@ -1,33 +1,91 @@
-//! The sentences of a sweep of plans, and its summary for the terminal. No sentence claims more than was tried.
+//! The sentences of a search, and its summary for the terminal. No sentence claims more than was tried.
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use account::Verdict;
-use account::plain::{counted, sanitize, thousands};
-use reports::terminal::{Verbosity, WIDTH};
+use account::plain::{counted, sanitize, sanitize_line, thousands};
+use reports::terminal::{Verbosity, WIDTH, render_finding};
+use scenario::fault::FaultKind;
+use scenario::text::quote_argument;
 
-use super::answers::{Answer, CounterExample, MAX_FAILURE_KINDS, Survival};
-use crate::plans::Question;
+use super::accepted::AcceptedEntries;
+use super::against::Earlier;
+use super::answers::{Answer, Example, Survival};
+use super::findings::{Diagnosis, Finding};
+use super::qualifications::PRESUMPTION;
+use super::table::{Column, Table};
+use crate::plans::{PlanSearch, Question};
 use crate::sweep::plan::Plan;
 use crate::sweep::pool::StopReason;
-use crate::sweep::show::{self, SweepInfo, wrapped};
+use crate::sweep::show::{self, SweepInfo};
 use crate::sweep::totals::SweepTotals;
 
 /// The column at which an answer begins, beside its question.
 const ANSWER_COLUMN: usize = 35;
+/// The width of a cell of the table.
+const CELL_WIDTH: usize = 15;
+/// The most findings of a case that the terminal shows without `-v`.
+const MAX_FINDINGS: usize = 20;
 
-/// The outcome of a sweep of plans.
+/// The outcome of a search.
 pub struct SurvivalReport<'a> {
     pub sweep: &'a Plan,
     pub totals: SweepTotals,
     pub survival: Survival,
-    pub examples: Vec<CounterExample>,
+    /// In the order of the sweep's cases.
+    pub cases: Vec<CaseReport>,
     pub ended: StopReason,
     pub wall_seconds: f64,
 }
 
+/// What has been made of the answers for one case.
+pub struct CaseReport {
+    /// That of the first seed.
+    pub search: Arc<PlanSearch>,
+    /// The user's file that defines the cluster.
+    pub file: String,
+    pub diagnosis: Diagnosis,
+    pub accepted: AcceptedEntries,
+    pub earlier: Option<Earlier>,
+    pub commands: AuditCommands,
+}
+
+/// The command line of an audit, without `--seeds` and the options for output.
+#[derive(Clone, Default)]
+pub struct AuditCommands {
+    pub own: String,
+    /// The same, with standard input in place of the files that a tool renders.
+    pub for_rendered: String,
+}
+
 fn faults(count: u32) -> String {
     counted(count.into(), "fault")
+}
+
+impl CaseReport {
+    /// Returns the command with which an audit replays a plan, if that has a name.
+    pub fn replay_command(&self, example: &Example) -> Option<String> {
+        let name = example.tried.entry.plan.replay_name().filter(|_| self.search.options.is_audit())?;
+        let seed = example.tried.summary.seed;
+        Some(format!("{} --seeds {seed}..{seed} --replay {}", self.commands.own, quote_argument(&name)))
+    }
+
+    /// Returns the block of a finding, and the file of its line.
+    pub fn block(&self, finding: &Finding) -> (account::Finding, String) {
+        let is_new = self.earlier.as_ref().is_some_and(|earlier| earlier.has(&finding.gravest().key.subject));
+        let (block, file) = finding.block(&self.search.source, is_new);
+        (block, file.unwrap_or_else(|| self.file.clone()))
+    }
+
+    /// Returns the description of a finding's plan, and the command that runs it.
+    pub fn plan_of<'a>(&self, finding: &'a Finding) -> (&'a str, Option<String>) {
+        let example = finding.examples.first().map_or(&finding.gravest().example, |it| &it.harm.example);
+        match (self.replay_command(example), finding.examples.first()) {
+            (None, Some(confirmed)) => (&confirmed.description, confirmed.reproduce.clone()),
+            (command, _) => (&example.tried.entry.plan.description, command),
+        }
+    }
 }
 
 impl SurvivalReport<'_> {
@@ -47,6 +105,10 @@ impl SurvivalReport<'_> {
         self.sweep.shard.1 > 1
     }
 
+    pub fn is_audit(&self) -> bool {
+        self.cases[0].search.options.is_audit()
+    }
+
     /// Returns the number of faults up to which every plan of every shard was tried.
     pub(super) fn complete_faults(&self) -> Option<u32> {
         self.survival.complete_faults.filter(|_| !self.is_shard())
@@ -57,9 +119,18 @@ impl SurvivalReport<'_> {
         Some(answer.survives(self.complete_faults())?.min(self.survival.cases[case].most_faults()))
     }
 
-    pub fn examples_of(&self, case: usize, question: &Question) -> Vec<&CounterExample> {
-        let of_case = self.examples.iter().filter(|example| example.tried.summary.case == case);
-        of_case.filter(|example| example.questions.contains(question)).collect()
+    /// Returns the answers for each topic and group, unless these plans cannot give them.
+    pub fn table(&self, case: usize, has_all_columns: bool) -> Option<Table<'_>> {
+        let answers = &self.survival.cases[case];
+        let is_shown = |column: &Column| {
+            has_all_columns
+                || *column != Column::OtherHarm
+                || answers.harms.keys().any(|key| column.has(&key.damage.harm))
+        };
+        let columns = Vec::from_iter(Column::ALL.into_iter().filter(is_shown));
+        let depth = self.complete_faults().map(|depth| depth.min(answers.most_faults()));
+        (self.survival.has_subjects && !self.is_shard())
+            .then(|| Table::of(answers, depth, self.cases[case].earlier.as_ref(), &columns))
     }
 
     /// Returns a text after the name of its case, if the sweep has several.
@@ -74,7 +145,7 @@ impl SurvivalReport<'_> {
     pub fn sentence(&self, case: usize, answer: &Answer) -> String {
         let tried = self.survival.cases[case].total_plans();
         let held = tried.saturating_sub(answer.undecided_plans);
-        let text = match (self.survives(case, answer), answer.fails_with()) {
+        let text = match (self.survives(case, answer), answer.fails_with) {
             (_, Some(0)) => return "fails without any fault".to_owned(),
             (_, Some(1)) => return "does not survive 1 fault".to_owned(),
             (Some(most), Some(fewest)) if most + 1 == fewest => {
@@ -93,28 +164,63 @@ impl SurvivalReport<'_> {
         }
     }
 
-    /// Returns each question of a case with its answer, as one line.
-    pub fn answer_lines(&self, case: usize) -> Vec<String> {
-        let line = |answer: &Answer| {
-            self.label(case, &format!("{}: {}", answer.question, self.sentence(case, answer)))
-        };
-        self.survival.cases[case].answers.iter().map(line).collect()
-    }
-
-    /// Returns the sentences on what was enumerated. One that all cases share appears once.
-    pub fn enumerated(&self) -> Vec<String> {
-        let cases = &self.survival.cases;
+    /// Returns the lines of all cases. One that all share appears once.
+    fn of_cases(&self, lines_of: impl Fn(&CaseReport) -> Vec<String>) -> Vec<String> {
+        let all = Vec::from_iter(self.cases.iter().map(lines_of));
         let mut lines = Vec::new();
-        for (index, case) in cases.iter().enumerate() {
-            for line in &case.scope {
-                if !cases.iter().all(|other| other.scope.contains(line)) {
-                    lines.push(self.label(index, line));
+        for (index, own) in all.iter().enumerate() {
+            for line in own {
+                if !all.iter().all(|other| other.contains(line)) {
+                    lines.push(if line.starts_with(' ') { line.clone() } else { self.label(index, line) });
                 } else if index == 0 {
                     lines.push(line.clone());
                 }
             }
         }
         lines
+    }
+
+    /// Returns the sentences on what was enumerated.
+    pub fn enumerated(&self) -> Vec<String> {
+        self.of_cases(|case| if self.survival.has_subjects { case.search.scope() } else { Vec::new() })
+    }
+
+    /// Returns the sentences on what was reduced, not counted, and not tried.
+    pub fn limits(&self) -> Vec<String> {
+        if !self.survival.has_subjects {
+            return vec![
+                "An earlier release has run these plans. It did not answer for each topic and group."
+                    .to_owned(),
+            ];
+        }
+        self.of_cases(|CaseReport { search, .. }| {
+            let uncounted = [
+                (
+                    &[FaultKind::Cut, FaultKind::NodeRequestDelay][..],
+                    "a leader that loses only its followers stalls",
+                ),
+                (
+                    &[FaultKind::PowerOff, FaultKind::Rack, FaultKind::Cut, FaultKind::Pause],
+                    "clients wait for a silent host until their own timeouts",
+                ),
+                (&[FaultKind::ClientKill], "a group waits for a dead member"),
+            ];
+            let tried = search.single_faults();
+            let uncounted =
+                uncounted.iter().filter(|(kinds, _)| tried.iter().any(|aim| kinds.contains(&aim.kind)));
+            let uncounted = Vec::from_iter(uncounted.map(|(_, text)| *text));
+
+            let mut lines =
+                Vec::from_iter(search.reduced(
+                    self.survival.complete_faults.map_or(1, |it| it + 1).min(self.survival.max_faults),
+                ));
+            lines.extend(
+                (!uncounted.is_empty())
+                    .then(|| format!("Not counted, as in any Kafka cluster: {}.", uncounted.join("; "))),
+            );
+            lines.push(format!("Not tried: {}.", search.not_tried(self.survival.max_faults).join("; ")));
+            lines
+        })
     }
 
     /// Says how deep a search that has ended early is complete.
@@ -126,16 +232,20 @@ impl SurvivalReport<'_> {
         }
     }
 
-    /// Returns the lines that say what the verdict covers.
-    pub fn scope(&self) -> Vec<String> {
+    /// Returns the number of plans and of messages.
+    pub fn counts(&self) -> Vec<String> {
         let levels = (0..=self.survival.max_faults).map(|count| {
             let level = if count == 0 { "no fault".to_owned() } else { faults(count) };
             format!("{} with {level}", thousands(self.survival.plans_of(count)))
         });
         let mut lines = vec![format!("plans tried: {}", Vec::from_iter(levels).join(", "))];
         lines.extend(show::scope(self.sweep, &self.totals, &self.info()));
+        lines
+    }
 
-        // A PASS does not cover these.
+    /// Returns the lines that say what a verdict does not cover. A command is indented, and must not be wrapped.
+    pub fn qualifications(&self) -> Vec<String> {
+        let mut lines = self.of_cases(|case| case.qualifications(self.survival.is_complete()));
         for (case, own) in self.survival.cases.iter().enumerate() {
             if self.complete_faults().is_some_and(|complete| own.most_faults() < complete) {
                 let untried = faults(own.most_faults() + 1);
@@ -144,7 +254,8 @@ impl SurvivalReport<'_> {
                     &format!("there is no plan of {untried} with these --faults and --moments"),
                 ));
             }
-            for answer in own.answers.iter().filter(|answer| answer.undecided_plans > 0) {
+            let is_open = |answer: &&Answer| answer.undecided_plans > 0 && self.is_plain(case);
+            for answer in own.answers.iter().filter(is_open) {
                 let plans = counted(answer.undecided_plans, "plan");
                 lines.push(self.label(case, &format!("undecided in {plans}: {}", answer.question)));
             }
@@ -157,15 +268,21 @@ impl SurvivalReport<'_> {
         lines
     }
 
-    /// Returns the text beside the verdict, such as `all 4,212 plans of up to 2 faults passed, seed 1`.
-    pub fn result(&self) -> String {
-        let mut plans = counted(self.totals.runs, "plan");
+    /// Returns true if the verdict of a case is the worst of its runs: nothing is accepted, and nothing compared.
+    pub(super) fn is_plain(&self, case: usize) -> bool {
+        let own = &self.cases[case];
+        !self.is_audit() && own.earlier.is_none() && own.diagnosis.findings.iter().all(Finding::is_open)
+    }
+
+    /// Returns the text beside the verdict, such as `1 finding in 4,212 plans of up to 2 faults, seed 1`.
+    pub fn result(&self, verdict: Verdict) -> String {
+        let count: usize = self.cases.iter().map(|case| case.diagnosis.count()).sum();
+        let noun =
+            if self.cases.iter().any(|case| case.earlier.is_some()) { "regression" } else { "finding" };
+        let mut text = if count == 0 { format!("no {noun}") } else { counted(count as u64, noun) };
+        let _ = write!(text, " in {}", counted(self.totals.runs, "plan"));
         if self.survival.is_complete() {
-            let _ = write!(plans, " of up to {}", faults(self.survival.max_faults));
-        }
-        let mut text = show::tally(&plans, self.totals.failed(), self.totals.count(Verdict::Undecided));
-        if self.totals.worst() == Verdict::Pass && self.survival.is_complete() && !self.is_shard() {
-            text.insert_str(0, "all ");
+            let _ = write!(text, " of up to {}", faults(self.survival.max_faults));
         }
         text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info());
         if !self.survival.is_complete() {
@@ -177,69 +294,131 @@ impl SurvivalReport<'_> {
             1 => write!(text, ", seed {}", seeds.first()),
             _ => write!(text, ", seeds {seeds}"),
         };
-        text + &show::shard_and_skipped(self.sweep)
+        let mut clauses = self.of_cases(CaseReport::clauses);
+        clauses
+            .extend((self.is_audit() && verdict == Verdict::Pass).then(|| format!("presumes {PRESUMPTION}")));
+        clauses
+            .into_iter()
+            .fold(text + &show::shard_and_skipped(self.sweep), |text, clause| text + "; " + &clause)
     }
 
-    /// Renders the summary for the terminal, with styles and sanitized. `pages` is the list of HTML pages, and `file` the
-    /// path of the only scenario.
-    pub fn page(&self, verbosity: Verbosity, pages: &str, file: &str, verdict: Verdict) -> String {
+    /// Renders the summary for the terminal, with styles and sanitized. `pages` is the list of HTML pages.
+    pub fn page(&self, verbosity: Verbosity, pages: &str, verdict: Verdict) -> String {
         let info = self.info();
-        let mut above = String::new();
-        if verbosity == Verbosity::Verbose {
-            show::tables(&mut above, self.sweep, &self.totals);
+        let is_verbose = verbosity == Verbosity::Verbose;
+        let mut page = String::new();
+        let mut lines = Vec::new();
+        if verbosity == Verbosity::Quiet {
+            let failed = self.cases.iter().find_map(|case| {
+                case.plan_of(case.diagnosis.open().find(|finding| finding.verdict().is_failure())?).1
+            });
+            page.extend(
+                failed.filter(|_| !self.is_audit()).map(|command| sanitize_line(&command).to_string() + "\n"),
+            );
+        } else {
+            for case in 0..self.cases.len() {
+                page += &sanitize(&self.answers(case));
+                page += &self.blocks(case, is_verbose);
+                page.push('\n');
+            }
+            page += &sanitize(pages);
+            lines.extend(self.of_cases(|case| {
+                if self.is_audit() || is_verbose { case.suggested_entries() } else { Vec::new() }
+            }));
+            lines.extend(self.limits());
+        }
+
+        if is_verbose {
+            let mut tables = String::new();
+            show::tables(&mut tables, self.sweep, &self.totals);
             show::speed_and_digest(
-                &mut above,
+                &mut tables,
                 &self.totals,
                 &SweepInfo { planned: self.totals.runs, ..info },
             );
-            above.push('\n');
+            page += &sanitize(&(tables + "\n"));
+            lines.extend([self.enumerated(), self.counts()].concat());
         }
-
-        let mut blocks = String::new();
-        let mut below = String::new();
-        if verbosity == Verbosity::Quiet {
-            let failed = self.examples.iter().find(|example| example.tried.summary.verdict.is_failure());
-            below.extend(failed.and_then(|example| example.reproduce.clone()).map(|command| command + "\n"));
-        } else {
-            self.enumerated().iter().for_each(|line| wrapped(&mut above, "", line));
-            (0..self.sweep.cases.len()).for_each(|case| self.write_answers(&mut above, case));
-            blocks.extend(self.examples.iter().map(|example| self.blocks(example, file)));
-            let _ = writeln!(below, "{pages}");
+        if is_verbose
+            || self.totals.has_own_invariants() && (verbosity == Verbosity::Quiet || self.has_sometimes())
+        {
+            lines.extend(show::invariants(self.sweep, &self.totals, &info));
         }
-
-        if verbosity != Verbosity::Quiet || self.totals.has_own_invariants() {
-            show::invariants(self.sweep, &self.totals, &info)
-                .iter()
-                .for_each(|line| wrapped(&mut below, "", line));
-        }
-        self.scope().iter().for_each(|line| wrapped(&mut below, "", line));
-        let _ = writeln!(below, "{}  {}", verdict.word(), self.result());
-        format!("{}{blocks}{}", sanitize(&above), sanitize(&below))
+        lines.extend(self.qualifications());
+        page.extend(lines.iter().map(|line| paragraph(line)));
+        format!("{page}{}  {}\n", verdict.word(), sanitize_line(&self.result(verdict)))
     }
 
-    fn write_answers(&self, page: &mut String, case: usize) {
-        let own = &self.survival.cases[case];
-        page.push('\n');
-        if self.sweep.cases.len() > 1 {
-            wrapped(page, "", &self.label(case, &counted(own.total_plans(), "plan")));
-        }
+    fn has_sometimes(&self) -> bool {
+        self.totals.invariants.tallies().iter().any(|tally| tally.kind == account::InvariantKind::Sometimes)
+    }
 
-        for answer in &own.answers {
-            write_row(page, &answer.question.to_string(), &self.sentence(case, answer));
-            if self.examples_of(case, &answer.question).len() >= MAX_FAILURE_KINDS {
-                wrapped(page, "    ", "plans may fail in further ways; --jsonl FILE writes them all");
+    /// Renders the table of a case, and the answers that are not in it.
+    fn answers(&self, case: usize) -> String {
+        let own = &self.cases[case];
+        let name =
+            if self.sweep.cases.len() > 1 { self.sweep.cases[case].full_name() } else { own.file.clone() };
+        let mut page = paragraph(&format!("{name}: {}", own.search.size())) + "\n";
+
+        let table = self.table(case, false);
+        if let Some(table) = &table {
+            let width = WIDTH - CELL_WIDTH * table.columns.len() - 1;
+            let mut write = |heading: &str, cells: Vec<String>| {
+                let cells =
+                    String::from_iter(cells.iter().map(|cell| format!(" {cell:<0$}", CELL_WIDTH - 1)));
+                let _ = writeln!(page, "{heading:<width$}{}", cells.trim_end());
+            };
+            write(
+                "faults survived",
+                table.columns.iter().map(|it| it.heading(own.search.options.max_outage)).collect(),
+            );
+            for row in &table.rows {
+                write(
+                    &format!("  {}", row.heading(width - 2)),
+                    (0..row.cells.len()).map(|column| row.text(column)).collect(),
+                );
             }
         }
+
+        let is_shown =
+            |answer: &&Answer| table.is_none() || matches!(answer.question, Question::Invariant(_));
+        for answer in self.survival.cases[case].answers.iter().filter(is_shown) {
+            write_row(&mut page, &answer.question.to_string(), &self.sentence(case, answer));
+        }
+        page
     }
 
-    /// Renders each finding of a counter-example, with its plan.
-    fn blocks(&self, example: &CounterExample, file: &str) -> String {
-        let case = example.tried.summary.case;
-        let plan = self.label(case, &example.tried.entry.plan.description);
-        let ending = show::block_ending("plan", &plan, example.reproduce.as_deref());
-        let block = |finding| format!("\n{}{ending}", show::block(self.sweep, case, file, finding));
-        example.findings().iter().map(block).collect()
+    /// Renders each defect and finding of a case, with its plan.
+    fn blocks(&self, case: usize, shows_all: bool) -> String {
+        let own = &self.cases[case];
+        let mut page = String::new();
+        for defect in own.diagnosis.open_defects() {
+            let block = account::Finding { claim: defect.to_string(), ..account::Finding::default() };
+            page += &format!("\n{}", render_finding(&block, &own.file, WIDTH));
+        }
+
+        let limit = if shows_all { usize::MAX } else { MAX_FINDINGS };
+        for finding in own.diagnosis.open().take(limit) {
+            let (block, file) = own.block(finding);
+            let (plan, command) = own.plan_of(finding);
+            let ending = show::block_ending("plan", plan, command.as_deref());
+            page += &format!("\n{}{ending}", render_finding(&block, &file, WIDTH));
+        }
+        if let rest @ 1.. = own.diagnosis.open().count().saturating_sub(limit) {
+            let _ = writeln!(page, "\n-v shows {rest} more findings.");
+        }
+        page
     }
+}
+
+/// Wraps a line with a hanging indent. Names stay whole, so that they can be searched for, and so does an indented command.
+fn paragraph(text: &str) -> String {
+    let options = textwrap::Options::new(if text.starts_with(' ') { usize::MAX } else { WIDTH })
+        .subsequent_indent("  ")
+        .break_words(false)
+        .word_separator(textwrap::WordSeparator::AsciiSpace)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(&sanitize_line(text), options) + "\n"
 }
 
 /// Writes an answer beside its question, or below a long one.
@@ -247,7 +426,7 @@ fn write_row(page: &mut String, question: &str, answer: &str) {
     const GAP: usize = 2;
     let mut beside = question;
     if question.chars().count() + GAP > ANSWER_COLUMN {
-        wrapped(page, "", question);
+        *page += &paragraph(question);
         beside = "";
     }
     for row in textwrap::wrap(answer, WIDTH - ANSWER_COLUMN) {

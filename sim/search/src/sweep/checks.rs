@@ -29,7 +29,7 @@ pub fn suites(
     reruns: &Reruns,
     file: &str,
 ) -> Vec<Suite> {
-    suites_of_runs(plan, totals, info, file, |own, indexes| {
+    let suites = suites_of_runs(plan, totals, info, file, |own, indexes| {
         let planned = match plan.cases[indexes.start].member {
             Some(_) => plan.shard_seeds() * indexes.len() as u64,
             None => info.planned,
@@ -46,7 +46,11 @@ pub fn suites(
         checks.push(unfinished.unwrap_or_else(|| Check::held(ALL_RUNS)));
         checks.extend(fault_checks(own, totals.is_shard));
         checks
-    })
+    });
+
+    let verdict = reports::ci::verdict(&suites);
+    assert!(verdict.severity() >= totals.worst().severity(), "the verdict of each run is under a check");
+    suites
 }
 
 /// Like [`suites`], with other checks of the runs. `checks_of` gets the totals of a scenario, and the indexes of its
@@ -82,9 +86,6 @@ pub(crate) fn suites_of_runs(
 
     let mut suites: Vec<Suite> = totals.by_scenario(plan).into_iter().map(of_scenario).collect();
     suites.extend(plan.skipped.iter().map(skipped_suite));
-
-    let verdict = reports::ci::verdict(&suites);
-    assert!(verdict.severity() >= totals.worst().severity(), "the verdict of each run is under a check");
     suites
 }
 

@@ -80,6 +80,12 @@ pub struct Case {
 }
 
 impl Case {
+    /// Returns what names the case in any version of its files, wherever those are.
+    pub fn key(&self) -> String {
+        let file = self.member_name().and_then(|name| std::path::Path::new(name).file_name());
+        format!("{}{}", file.map_or(String::new(), |name| format!("{}: ", name.display())), self.name())
+    }
+
     /// Returns the name of the scenario, if the sweep has several.
     pub fn member_name(&self) -> Option<&str> {
         self.member.as_ref().map(|member| member.name.as_str())

@@ -1,6 +1,6 @@
 //! Repeats in the JSON of a scenario what a remedy has changed in its model. All else stays as the user wrote it.
 
-use scenario::{Client, Cluster, NodeDef, Scenario, Step, Topic, Verb};
+use scenario::{Client, ClientKind, Cluster, Commit, NodeDef, Scenario, Step, Topic, Verb};
 use serde_json::{Map, Value, json};
 use wire::sorted::SortedMap;
 
@@ -11,7 +11,7 @@ const FIRST_CONTROLLER: i32 = 101;
 type Settings = SortedMap<String, String>;
 
 /// `root` is the JSON of `before`. Returns `None` if it lacks a part that has changed.
-pub(super) fn write_edits(root: &mut Value, before: &Scenario, after: &Scenario) -> Option<()> {
+pub(crate) fn write_edits(root: &mut Value, before: &Scenario, after: &Scenario) -> Option<()> {
     for old in before.clusters() {
         cluster(root.pointer_mut(&old.pointer())?, old, after.cluster_by_id(old.id));
 
@@ -75,7 +75,7 @@ fn node(written: &Value, old_nodes: &[&NodeDef], new: &NodeDef, is_combined: boo
 }
 
 /// Returns the keys of a node that a remedy may change, besides `config`. `None` is the default.
-pub(crate) fn node_keys(node: &NodeDef) -> [(&'static str, Option<Value>); 7] {
+fn node_keys(node: &NodeDef) -> [(&'static str, Option<Value>); 7] {
     [
         ("controller", (node.broker && node.controller).then(|| json!(true))),
         ("voter", (node.controller && !node.voter).then(|| json!(false))),
@@ -101,6 +101,9 @@ fn client(object: &mut Value, old: &Client, new: &Client) {
     settings(object, &old.config, &new.config);
     if old.instances != new.instances {
         object["instances"] = new.instances.into();
+    }
+    if old.kind != new.kind && matches!(new.kind, ClientKind::Consumer { commit: Commit::After, .. }) {
+        object["commit"] = "after".into();
     }
     if let Some(Value::Object(poison)) = object.get_mut("poison") {
         poison.retain(|message, _| new.poison.iter().any(|(kept, _)| kept == message));

@@ -13,7 +13,7 @@ use account::{RunReport, Verdict};
 use scenario::text::quote_argument;
 use scenario::{Scenario, Step, Verb};
 
-pub(crate) use edited_json::node_keys;
+pub(crate) use edited_json::write_edits;
 
 /// The change that sets all expectations aside.
 const MARK: &str = "/what_if=true";
