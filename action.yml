@@ -16,6 +16,11 @@ inputs:
       Tries every plan of up to this many faults, such as 2, in place of the scenario's own faults.
       The scenario files of counter-examples go to highwater-results, and those without passwords or programs also to `pages`.
     default: ""
+  against:
+    description: >-
+      base fails only for what got worse since the pull request's base, or since the commit before a push. It needs `max-faults`.
+      On other events, and for a new scenario, there is nothing to compare with, and every finding fails the step.
+    default: ""
   seeds:
     description: >-
       Seeds and ranges, such as 1..500 or 5,8,20..30. The default is 1..200 for a scenario, and 1 with `max-faults`.
@@ -101,6 +106,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         COMMAND: ${{ inputs.command }}
         MAX_FAULTS: ${{ inputs.max-faults }}
+        AGAINST: ${{ inputs.against }}
         SEEDS: ${{ inputs.seeds }}
         BUDGET: ${{ inputs.budget }}
         FAIL_ON_LOSS: ${{ inputs.fail-on-loss }}

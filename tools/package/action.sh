@@ -17,6 +17,8 @@ fail() {
   exit 2
 }
 
+notice() { echo "::notice title=Highwater::$*"; }
+
 # Sets a step output.
 output() { echo "$1=$2" >>"${GITHUB_OUTPUT:-/dev/stdout}"; }
 
@@ -47,7 +49,7 @@ download() {
   mkdir -p "$folder/bin"
   expected=$(fetch "$release/SHA256SUMS" | awk -v file="$name.tar.gz" '$2 == file { print $1 }') || expected=""
   if [ -z "$expected" ] || ! fetch "$release/$name.tar.gz" --output "$folder/release.tar.gz"; then
-    echo "::notice title=Highwater::$name.tar.gz or its checksum is not available at $release, so Highwater is built from source."
+    notice "$name.tar.gz or its checksum is not available at $release, so Highwater is built from source."
     return 0
   fi
   actual=$(sha256 - <"$folder/release.tar.gz" | cut -d ' ' -f 1)
@@ -100,8 +102,107 @@ add_size_options() {
   if [ -n "${BUDGET:-}" ] || ! has_option --merge; then args+=(--budget "${BUDGET:-5m}"); fi
 }
 
+# Refuses what the input `against` cannot be combined with in the caller's arrays `args` and `scenarios`.
+check_against() {
+  local scenario
+  [ "$AGAINST" = base ] || fail "the input against can only be base: to compare with a file or folder, put --against OLD in args"
+  [ ${#scenarios[@]} -gt 0 ] || fail "the input against needs the input scenario: remove it to test a command"
+  has_option --max-faults || fail "the input against compares plans of faults: add the input max-faults, such as 1"
+  ! has_option --against || fail "give the input against or --against in args, not both"
+  ! has_option --shard || fail "a shard cannot be compared: remove --shard from args, or the input against"
+
+  for scenario in "${scenarios[@]}"; do
+    [[ $scenario != /* && /$scenario/ != */../* ]] ||
+      fail "the input against cannot find $scenario in another commit: give its path from the repository's root, without \"..\""
+  done
+}
+
+# Prints the value at the path of keys $@ in the event that started the workflow, or nothing.
+event_value() {
+  [ -n "${GITHUB_EVENT_PATH:-}" ] || return 0
+  python3 -I -c '
+import json, sys
+with open(sys.argv[1], "rb") as file:
+    value = json.load(file)
+for key in sys.argv[2:]:
+    value = value.get(key) or {}
+print(value or "")' "$GITHUB_EVENT_PATH" "$@"
+}
+
+# Prints the commit to compare with, or nothing if the event has none.
+base_commit() {
+  local head parents
+  head=$(event_value pull_request head sha) || return
+  if [ -n "$head" ]; then
+    # The default checkout merges the pull request into the tip of its base branch. The event's base can be older, and
+    # the changes in between are not the pull request's. Unlike HEAD^1, the commit's text has parents in a shallow clone.
+    parents=$(git cat-file commit HEAD | sed -n '1,/^$/s/^parent //p') || return
+    if [[ $parents == *$'\n'"$head" ]]; then echo "${parents%%$'\n'*}"; else event_value pull_request base sha; fi
+  elif [ "${GITHUB_EVENT_NAME:-}" = merge_group ]; then
+    event_value merge_group base_sha
+  elif [ "${GITHUB_EVENT_NAME:-}" = push ]; then
+    # The first push of a branch or tag has only zeros here.
+    event_value before | sed '/^0*$/d'
+  fi
+}
+
+# Writes all files of the base commit to a new folder outside the workspace, and sets the caller's `base` to that folder.
+# Leaves `base` empty if the event has no such commit.
+export_base() {
+  local prefix commit depth=()
+  if ! prefix=$(git rev-parse --show-prefix) || [ -n "$prefix" ]; then
+    fail "the input against needs a Git repository at the workspace's root: install git, and run actions/checkout without path"
+  fi
+
+  commit=$(base_commit) || fail "the input against cannot read the workflow's event: see that python3 is installed"
+  if [ -z "$commit" ]; then
+    notice "This event (${GITHUB_EVENT_NAME:-none}) has no earlier commit to compare with, so each scenario is judged on its own."
+    return 0
+  fi
+  [[ $commit =~ ^[0-9a-f]{40,64}$ ]] || fail "the base in the workflow's event is not the hash of a commit: remove the input against"
+  [ "$commit" != "$(git rev-parse HEAD)" ] ||
+    fail "the checkout is the base commit $commit itself: check out the change, as actions/checkout does on the event pull_request"
+
+  if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+    # A depth would make a complete clone shallow for the job's later steps.
+    [ "$(git rev-parse --is-shallow-repository)" = false ] || depth=(--depth 1)
+    GIT_TERMINAL_PROMPT=0 git fetch --quiet --no-tags --no-recurse-submodules ${depth[@]+"${depth[@]}"} origin "$commit" ||
+      fail "the base commit $commit cannot be fetched from origin: give actions/checkout persist-credentials: true or fetch-depth: 0"
+  fi
+
+  # `git archive` would leave out the files that have the attribute export-ignore.
+  base=$(mktemp -d "$folder/base.XXXXXX")/files
+  mkdir "$base"
+  GIT_INDEX_FILE=$base.index git --work-tree "$base" read-tree --reset -u --no-sparse-checkout --no-recurse-submodules "$commit" ||
+    fail "the files of the base commit $commit cannot be written to $base: see the error of git above"
+  echo "Comparing with the commit $commit."
+}
+
+# Sweeps the scenario $1 with the options that follow, and compares it with its version in the caller's `base`, if any.
+sweep_scenario() {
+  local scenario=$1 earlier=$base/$1 printed=$base.printed summary=$base.summary code=0
+  shift
+
+  if [ -n "$base" ] && [ -e "$earlier" ]; then
+    # Only Highwater can tell whether the two versions are comparable. If they are not, its refusal must leave no
+    # annotation and no summary, or a change that repairs an invalid scenario could never pass.
+    : >"$summary"
+    GITHUB_STEP_SUMMARY=$summary "$program" sweep --against "$earlier" "$@" -- "$scenario" >"$printed" || code=$?
+    if [ "$code" != 2 ] || ! grep -q -e 'this is the earlier version' -e 'it has no earlier version' "$printed"; then
+      cat "$printed"
+      cat "$summary" >>"${GITHUB_STEP_SUMMARY:-/dev/null}"
+      return "$code"
+    fi
+    notice "$scenario cannot be compared with its version in the base commit, so it is judged on its own. The log has the reason."
+  elif [ -n "$base" ]; then
+    notice "$scenario is not in the base commit, so it is judged on its own."
+  fi
+
+  "$program" sweep "$@" -- "$scenario"
+}
+
 sweep() {
-  local word words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
+  local word words scenario code=0 this count=0 reports pages base="" names="/" args=() scenarios=() command=()
   words=$(split_words "${ARGS:-}") || fail "a quotation mark in args is not closed"
   [ -z "$words" ] || while IFS= read -r word; do args+=("$word"); done <<<"$words"
   # shellcheck disable=SC2153 # COMMAND is an input.
@@ -124,11 +225,13 @@ sweep() {
   elif [ -n "${MAX_FAULTS:-}" ]; then
     fail "the input max-faults needs the input scenario: the test of a command chooses its own faults"
   fi
+  [ -z "${AGAINST:-}" ] || check_against
 
   # shellcheck disable=SC2153 # JUNIT and SARIF are inputs.
   remove_earlier_report "$JUNIT" '<testsuites name="highwater"'
   # shellcheck disable=SC2153
   remove_earlier_report "$SARIF" '"name": *"highwater"'
+  [ -z "${AGAINST:-}" ] || export_base
   reports=$(mktemp -d)
   if [ ${#scenarios[@]} = 0 ]; then
     # A run on real nodes has no page.
@@ -153,8 +256,8 @@ sweep() {
     # The scenarios in a folder can have any name.
     [ ${#scenarios[@]} = 1 ] || [ ! -d "$scenario" ] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
-    "$program" sweep --github --sarif "$reports/$count.sarif" \
-      --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} -- "$scenario" || this=$?
+    sweep_scenario "$scenario" --github --sarif "$reports/$count.sarif" \
+      --junit "$reports/$count.xml" --html "$pages" ${args[@]+"${args[@]}"} || this=$?
     keep_counter_examples
     # The next sweep would replace this overview.
     if [ ${#scenarios[@]} -gt 1 ] && grep -qsx -e '<!--highwater:overview-->' -- "$pages/index.html"; then
@@ -169,6 +272,7 @@ sweep() {
   collect sarif "$SARIF" "$reports"/*.sarif
   collect junit "$JUNIT" "$reports"/*.xml
   rm -rf "$reports"
+  [ -z "$base" ] || rm -rf "${base%/files}"
   # An invalid scenario leaves no page.
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
