@@ -38,7 +38,7 @@ job merge scripts
 check scripts 15 "$languages linters page-modules" ".ci/scripts"
 check workflows 2 "actionlint linters" "actionlint"
 check manual-links 2 "python mdbook" "tools/site/build --manual-only"
-check script-tests 3 "linters mdbook" \
+check script-tests 3 "checked linters mdbook" \
   "pytest --quiet -p no:cacheprovider .ci tools/json_output tools/site tools/package tests/test_known_findings.py"
 # Advisories are skipped: their database is not in a package registry.
 check licences 3 cargo-deny "cargo deny check --hide-inclusion-graph licenses bans sources"
@@ -252,6 +252,7 @@ check more-plans 120 "checked python" "
   $judge_plans predictions --seeds 2 3 --jobs 2
   $judge_plans shortcuts two-replicas-unclean no-idempotence combined-controllers three-racks-one-controller \
     two-racks-and-a-witness version-4.0 --jobs 2"
+check production-plans 30 "" "SAMPLED_PLANS=300 $all_tests shortcuts_hide_nothing"
 check ci-guide 60 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
 check page-work 30 "checked page-modules chromium" "cd page && HIGHWATER=../$checked WORK_SEEDS=40 node check work"
 

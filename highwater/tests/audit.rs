@@ -10,6 +10,10 @@ fn highwater(dir: &Path, line: &str) -> Output {
     Command::new(env!("CARGO_BIN_EXE_highwater")).args(line.split(' ')).current_dir(dir).output().unwrap()
 }
 
+fn words(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
 /// Writes a cluster of four brokers in three racks, which notices a dead broker within a second.
 fn cluster(topics: Value) -> tempfile::TempDir {
     let rack = |name: &str| json!({ "rack": name });
@@ -78,15 +82,19 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
 
     let weak = "audit shop.json --max-outage 8s --set /cluster/config/offsets.topic.replication.factor=1";
     let text = String::from_utf8(highwater(dir.path(), weak).stdout).unwrap();
+    let words = words(&text);
     assert!(
-        text.contains("group any-group reads nothing for") && !text.contains("topic orders has"),
+        words.contains("group any-group can be without its coordinator") && !words.contains("topic orders"),
         "{text}"
     );
-    let remedy =
-        "Remedy: with 3 replicas of topic __consumer_offsets instead of 1 (by kafka-reassign-partitions)";
-    assert!(text.replace("\n    ", " ").contains(remedy), "{text}");
+    assert!(
+        words.contains(
+            "fix: 3 replicas of topic __consumer_offsets instead of 1 (by kafka-reassign-partitions)"
+        ),
+        "{text}"
+    );
     let is_for_copying =
-        |line: &str| line.starts_with("  highwater audit ") || line.starts_with("  { \"audit\"");
+        |line: &str| line.contains("  highwater audit ") || line.starts_with("  { \"audit\"");
     assert!(text.lines().all(|line| line.len() <= 80 || is_for_copying(line)), "{text}");
 
     let unknown = highwater(dir.path(), "audit shop.json --skip kill-broker-9");
@@ -102,44 +110,39 @@ fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
         { "name": "one-rack", "assignment": [[1, 2]] },
     ]));
     let output = highwater(dir.path(), "audit shop.json --max-outage 8s --set /cluster/controllers=1");
-    let text = String::from_utf8(output.stdout).unwrap();
-    assert!(
-        text.replace("\n    ", " ").contains(
-            "the cluster loses all its topics, settings and ACLs when controller-101 loses its disk"
-        ),
-        "{text}"
-    );
-    assert!(
-        text.contains("topic one-rack has a partition down") && text.contains("FAIL: 2 findings"),
-        "{text}"
-    );
-    assert!(
-        text.contains("Remedy: with 3 controllers instead of 1") && !text.contains("No remedy"),
-        "{text}"
-    );
+    let text = words(&String::from_utf8(output.stdout).unwrap());
+    for part in [
+        "the cluster loses data when controller-101 loses its disk",
+        "the only metadata log, with all topics, settings and ACLs",
+        "fix: 3 controllers instead of 1",
+        "topic one-rack is down until the repair",
+        "FAIL 2 findings",
+    ] {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn many_topics_get_less_traffic_and_a_weak_one_is_still_found() {
+fn a_weak_topic_is_found_among_many() {
     // Equal topics would be simulated once.
     let sound = (0..60).map(|index| {
         json!({ "name": format!("t{index}"), "assignment": [[1, 4]], "config": { "retention.ms": 7_200_000 + index } })
     });
     let dir = cluster(sound.chain([json!({ "name": "single", "assignment": [[3]] })]).collect());
-    let printed = highwater(dir.path(), "audit shop.json --max-outage 20s --replay kill-broker-3 --print");
-    let scenario: Value = serde_json::from_slice(&printed.stdout).unwrap();
-    assert_eq!(scenario["clients"]["to-single"]["producer"]["rate"], "15/m");
 
     let others = ["broker-1", "broker-2", "broker-4", "controller-101", "controller-102", "controller-103"];
-    let skips = others.map(|node| format!("--skip kill-{node} --skip wipe-{node}")).join(" ");
+    let skips = others.map(|node| format!("--skip kill-{node},wipe-{node},power-off-{node}")).join(" ");
     let line =
         format!("audit shop.json --max-outage 20s --json {skips} --skip kill-rack-a --skip rolling-restart");
     let report: Value = serde_json::from_slice(&highwater(dir.path(), &line).stdout).unwrap();
     let (worst, next) = (&report["subjects"][0], &report["subjects"][1]);
-    assert_eq!(worst["failing_faults"], json!(["kill-broker-3", "wipe-broker-3"]), "{worst:#}");
-    // The broker is away for 40 s, and a message is sent just after its end.
-    assert!(worst["longest_outage_seconds"].as_f64() > Some(39.8), "{worst:#}");
+    assert_eq!(
+        worst["failing_faults"],
+        json!(["kill-broker-3", "wipe-broker-3", "power-off-broker-3"]),
+        "{worst:#}"
+    );
+    assert!(worst["longest_outage_seconds"].as_f64() > Some(60.0), "{worst:#}");
     assert_eq!((&worst["remedy"]["passed"], &next["passed"]), (&json!(true), &json!(true)), "{report:#}");
 }
 

@@ -114,11 +114,7 @@ fn each_weakness_is_one_finding_at_its_line() {
             ],
             "too many replicas of a partition are in one zone: line 4 to the zone of each node",
         ),
-        (
-            SOUND,
-            vec![nodes(), unclean],
-            "topic r1 has two replicas, and unclean.leader.election.enable=true: line 14 to false",
-        ),
+        (SOUND, vec![nodes(), unclean], "topic r1 has unclean.leader.election.enable=true: line 14 to false"),
     ] {
         assert_eq!(findings(strimzi("4.1.0", config, &resources).path(), ""), [expected]);
     }
@@ -148,9 +144,12 @@ fn a_finding_does_not_give_the_cause_of_another_as_its_reason() {
     let dir = strimzi("4.1.0", &format!("{SOUND}, {single}"), &[nodes()]);
     let printed = String::from_utf8(highwater(dir.path(), "audit k.yaml --max-outage 20s").stdout).unwrap();
     let finding = |title: &str| printed.split("\n\n").find(|part| part.contains(title)).expect(&printed);
-    assert!(finding(". offsets.topic.replication.factor is 1").contains("Why: "), "{printed}");
     assert!(
-        !finding(". transaction.state.log.replication.factor is 1").contains("offsets.topic"),
+        finding("cause: offsets.topic.replication.factor is 1").contains("what:  __consumer_offsets-"),
+        "{printed}"
+    );
+    assert!(
+        !finding("cause: transaction.state.log.replication.factor is 1").contains("offsets"),
         "{printed}"
     );
 }
@@ -214,7 +213,10 @@ fn a_difference_prevents_a_plain_pass_in_every_format_and_in_the_saved_scenario(
     let output = highwater(dir.path(), "audit saved.json -q --junit a.xml --sarif a.sarif --html pages");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.starts_with("Difference (approximation): k.yaml:4: Kafka 3.5 with ZooKeeper"), "{text}");
-    assert!(text.ends_with("UNDECIDED: 14 runs; 1 difference from the real cluster\n"), "{text}");
+    assert!(
+        text.contains("UNDECIDED  no finding") && text.ends_with("; 1 difference from the real cluster\n"),
+        "{text}"
+    );
     assert_eq!(output.status.code(), Some(7));
     for file in ["a.xml", "a.sarif", "pages/index.html"] {
         let content = std::fs::read_to_string(dir.path().join(file)).unwrap();
@@ -236,7 +238,7 @@ fn a_defect_fails_the_audit_although_every_run_passes() {
     let output = highwater(dir.path(), "audit k.yaml");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(
-        text.contains("1. k.yaml:14: topic r1: Kafka rejects it") && text.contains("FAIL: 1 finding"),
+        text.contains("error: k.yaml:14: topic r1: Kafka rejects it") && text.contains("FAIL  1 finding"),
         "{text}"
     );
     assert_eq!(output.status.code(), Some(1));
@@ -254,8 +256,11 @@ fn a_supervisor_hides_no_weakness_and_a_node_that_starts_later_is_none() {
     )
     .unwrap();
     let text = String::from_utf8(highwater(dir.path(), "audit a.json").stdout).unwrap();
-    assert!(text.contains("1. the quorum has only 2 voters") && text.contains("FAIL: 1 finding"), "{text}");
-    assert!(text.contains("a.json:1: set controllers to 3"), "{text}");
+    assert!(
+        text.contains("cause: the quorum has only 2 voters") && text.contains("FAIL  1 finding"),
+        "{text}"
+    );
+    assert!(text.contains("a.json:1  controllers: 2"), "{text}");
 }
 
 #[test]
@@ -274,7 +279,7 @@ fn the_remedy_for_a_single_zookeeper_server_names_zookeeper() {
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("kafka: {", &servers)).unwrap();
     let output = highwater(dir.path(), "audit k.yaml --max-outage 20s --json");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let finding = &report["findings"][0];
+    let [finding] = &report["findings"].as_array().unwrap()[..] else { panic!("{:#}", report["findings"]) };
     assert_eq!(finding["title"], "ZooKeeper has only 1 server, simulated as KRaft");
     assert!(finding["remedy"].to_string().contains("(as ZooKeeper servers)"), "{finding:#}");
 }

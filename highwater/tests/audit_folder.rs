@@ -65,14 +65,10 @@ fn a_file_outside_the_folder_is_read_only_if_it_is_named() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
-fn a_listed_command_keeps_the_profiles_and_one_run_is_singular() {
+fn a_listed_command_keeps_the_profiles() {
     let dir = folder(&[("a/compose.yaml", COMPOSE), ("b/compose.yaml", COMPOSE)]);
     let (_, _, listing) = run(dir.path(), "highwater import . --profile x");
     assert!(listing.contains("highwater import . --profile x --cluster a/compose.yaml"), "{listing}");
-
-    let (_, report, _) =
-        run(dir.path(), "highwater audit a --skip wipe-broker-1,rolling-restart,power-off-broker-1");
-    assert!(report.contains("in 1 of 1 run") && !report.contains("1 runs"), "{report}");
 }
 
 #[cfg(unix)]

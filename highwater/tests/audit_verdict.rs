@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 
 use crate::audit_folder::{folder, run};
 
-/// The one fault that is left takes a disk.
-const AUDIT: &str = "highwater audit c.json --max-outage 15s --jobs 1 --skip transactions,rolling-restart,power-off-broker-1,kill-broker-1,kill-broker-2,kill-broker-3,wipe-broker-2,wipe-broker-3";
+const AUDIT: &str = "highwater audit c.json --max-outage 15s --jobs 1 --faults wipe --skip transactions,wipe-broker-2,wipe-broker-3";
 
 /// Returns a cluster whose topics `a` and `b` have one replica.
 fn cluster(difference: Value) -> tempfile::TempDir {
@@ -53,7 +52,8 @@ fn the_printed_entries_pass_a_strict_audit_and_accept_nothing_else() {
         ["a.xml", "a.sarif"].map(|name| std::fs::read_to_string(dir.path().join(name)).unwrap());
     assert!(junit.contains("Accepted: A cache.") && !junit.contains("<failure"), "{junit}");
     assert!(junit.contains("Entry 5 of") && junit.contains("presumes a cluster that starts"), "{junit}");
-    assert!(!sarif.contains("A cache.") && sarif.contains("unused-entry"), "{sarif}");
+    let results = serde_json::from_str::<Value>(&sarif).unwrap()["runs"][0]["results"].take();
+    assert_eq!(Vec::from_iter(results.as_array().unwrap().iter().map(|it| &it["ruleId"])), ["unused-entry"]);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_guess_holds_back_only_what_rests_on_it_until_it_is_accepted() {
     assert!(code == 7 && !text.contains("1 replica") && text.contains("cluster was not read"), "{text}");
     assert!(
         text.contains(
-            "\n  kubectl kustomize prod | highwater audit - --skip transactions --max-outage 15s\n"
+            "\n  kubectl kustomize prod | highwater audit - --skip transactions --faults wipe --max-outage 15s\n"
         ),
         "{text}"
     );
@@ -97,7 +97,7 @@ fn a_wrong_entry_is_refused_with_its_line() {
 #[test]
 fn the_manual_has_every_name() {
     let manual = include_str!("../../docs/audit.md");
-    for name in search::audit::FINDING_NAMES.iter().chain(::import::RULE_NAMES) {
+    for name in search::survival::FINDING_NAMES.iter().chain(::import::RULE_NAMES) {
         assert!(manual.contains(&format!("`{name}`")), "{name}");
     }
 }

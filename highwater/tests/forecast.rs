@@ -31,8 +31,7 @@ fn each_command_refuses_a_run_that_cannot_fit() {
     let dir = tempfile::tempdir().unwrap();
     write_scenario(dir.path(), 5000, &json!({ "topic": "t" }));
     // An audit would simulate equal partitions only once.
-    let topic =
-        |count: u32| json!({ "name": format!("t{count}"), "partitions": count, "replication_factor": 3 });
+    let topic = |count: u32| json!({ "name": format!("t{count}"), "partitions": count, "replication_factor": 3, "config": { "retention.ms": count } });
     let different =
         json!({ "cluster": { "brokers": 3 }, "topics": Vec::from_iter((1..=100).map(topic)), "steps": [] });
     std::fs::write(dir.path().join("different.json"), different.to_string()).unwrap();

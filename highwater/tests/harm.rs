@@ -224,7 +224,7 @@ fn a_plan_may_do_the_harm_that_its_scenario_requires() {
     let project = Project::with(&[("it.json", scenario)]);
     project
         .highwater("sweep it.json --max-faults 1 --faults request_drop")
-        .assert(0, &["no message is written twice does not survive"]);
+        .assert(0, &["allowed: topic orders gets messages twice"]);
 }
 
 /// Each cluster runs without `finally`, so that only the defaults judge it.

@@ -4,6 +4,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "tests write the files that a user would")]
 
+mod against;
 mod audit;
 mod audit_files;
 mod audit_folder;

@@ -16,7 +16,8 @@ use crate::control::Up;
 use crate::grade::HAND_IN;
 
 /// The options whose path is only read.
-const INPUTS: [&str; 11] = [
+const INPUTS: [&str; 12] = [
+    "against",
     "command-config",
     "config",
     "kafka-home",

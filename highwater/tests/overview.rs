@@ -88,14 +88,9 @@ fn an_audit_groups_topics_by_cause_and_names_skipped_faults() {
     let dir = project();
     std::fs::rename(dir.path().join(FILE), dir.path().join("shop.json")).unwrap();
     let output = highwater(&dir, "audit shop.json --max-outage 2s --skip wipe-controller-101 --html out -q");
-    assert!(output.stdout.starts_with(b"Not tested (--skip): wipe-controller-101\nFAIL"), "{output:?}");
+    assert!(output.stdout.starts_with(b"Not tried (--skip): wipe-controller-101\nFAIL"), "{output:?}");
     let page = read(&dir, "index.html");
-    for part in [
-        "With the same cause: topic ",
-        "Not tested (--skip)",
-        ">broker-1 loses its disk</th>",
-        ">data lost</th>",
-    ] {
+    for part in ["Also, topic ", "Not tried (--skip)", ">the quorum</th>", ">nothing lost</th>"] {
         assert!(page.contains(part), "{part} is not in\n{page}");
     }
     assert!(linked_pages(&dir)[0] > 0);

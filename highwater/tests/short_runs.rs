@@ -91,7 +91,7 @@ const COMMANDS: &[(&str, i32, &str)] = &[
         "all",
     ),
     ("explore --seeds 198..198", 0, "PASS 1 scenario passed"),
-    ("audit fails.json --replay kill-broker-1", 1, "topic orders has a partition down"),
+    ("audit fails.json --replay kill-broker-1", 1, "topic orders is down until the repair"),
     ("import server.properties", 0, "\"cluster\""),
     ("page failover.json --films-only --out page.html", 0, "page.html"),
     ("learn lesson-01-log --html course.html", 0, "course.html"),

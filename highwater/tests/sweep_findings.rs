@@ -115,11 +115,11 @@ fn each_question_is_a_case_and_the_overview_begins_with_the_answers() {
 
         let cases = cases(&project);
         assert_eq!(cases[0], ("no acknowledged message is lost".to_owned(), loss));
-        assert_eq!(cases[2], ("all other checks pass".to_owned(), ""));
+        assert_eq!(cases[1], ("no message is written twice".to_owned(), ""));
 
         let overview = project.read("out/index.html");
         let (answers, findings) = overview.split_once("<article").unwrap();
-        assert!(answers.contains("href=\"#finding-1\"") && answers.contains("acks=all"), "{answers}");
+        assert!(answers.contains("href=\"#finding-1\"") && answers.contains("nothing lost"), "{answers}");
         assert!(findings.contains("cause: ") && findings.contains("fix: acks=all"), "{findings}");
     }
 }

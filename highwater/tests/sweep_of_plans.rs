@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::project::{Project, expects_leader};
+use crate::project::Project;
 
 /// A search of a few plans. With `acks=1`, a leader that is cut off loses messages.
 const SWEEP: &str = "sweep orders.json --max-faults 1 --faults cut --moments at_once --repairs settled";
@@ -51,7 +51,7 @@ fn a_loss_is_answered_either_way_and_each_report_has_its_command() {
     let allowed = project.highwater(SWEEP);
     allowed.assert(
         0,
-        &["is lost does not survive 1 fault", "allowed: ", "PASS all ", " of up to 1 fault passed, seed 1"],
+        &["allowed: topic orders loses acknowledged", "PASS no finding in ", " of up to 1 fault, seed 1"],
     );
     let command = allowed.stdout.lines().map(str::trim).find(|line| line.ends_with(".json --seed 1"));
     project.highwater(&format!("{} -q", command.unwrap())).assert(3, &["lost"]);
@@ -91,7 +91,7 @@ fn a_merge_notices_every_missing_line_and_other_options() {
         project.highwater(&format!("{SWEEP} --shard {index}/2 --jsonl {index}.jsonl")).assert(0, &[]);
     }
     let merge = |rest: &str| project.highwater(&format!("{SWEEP} --merge 2.jsonl {rest}"));
-    merge("1.jsonl").assert(0, &["PASS all "]);
+    merge("1.jsonl").assert(0, &["PASS no finding"]);
     merge("2.jsonl").assert(2, &["shard 1/2 is missing", "UNDECIDED"]);
     for other in ["--faults kill", "--seeds 1..2", "--no-shortcuts", "--set acks=all"] {
         merge(&format!("1.jsonl {other}")).assert(2, &["for other plans"]);
@@ -158,12 +158,36 @@ fn only_a_whole_search_fails_for_an_unreached_invariant() {
 fn a_number_of_faults_without_any_plan_is_not_survived() {
     // A lost response changes no ISR, so a second fault has no moment.
     let printed = project().highwater("sweep orders.json --max-faults 2 --faults request_drop --moments isr");
-    printed.assert(0, &["is lost survives all plans of up to 1 fault", "there is no plan of 2 faults"]);
+    printed.assert(0, &["orders 1 or more ", "there is no plan of 2 faults"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_shard_without_a_plan_leaves_the_verdict_to_the_merge() {
+    project()
+        .highwater(&format!("{SWEEP} --shard 99/100"))
+        .assert(0, &["no finding in 0 plans", "--merge says"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn the_size_is_printed_first_and_a_finding_can_be_accepted() {
+    let project = project();
+    let failed = project.highwater(&format!("{SWEEP} --fail-on-loss --json"));
+    assert!(failed.stderr.starts_with("plans to try: about "), "{failed:?}");
+
+    let mut entry = failed.json()["findings"][0]["entry"].take();
+    assert_eq!((&entry["audit"], &entry["about"]), (&json!("weak-client"), &json!(["shop:acks"])));
+    entry["reason"] = "Only clicks.".into();
+    project.write("highwater-accepted.json", &json!([entry]).to_string());
+    project.highwater(&format!("{SWEEP} --fail-on-loss")).assert(0, &["Reason: Only clicks.", "1 accepted"]);
 }
 
 #[test]
 fn options_that_would_have_no_effect_are_refused() {
-    let project = Project::with(&[("orders.json", orders()), ("idle.json", expects_leader(1))]);
+    let mut idle = orders();
+    idle["clients"]["shop"]["producer"]["count"] = 1.into();
+    let project = Project::with(&[("orders.json", orders()), ("idle.json", idle)]);
     for (line, message) in [
         ("orders.json --faults kill", "--max-faults"),
         ("orders.json --plans-dir found", "--max-faults"),
@@ -172,7 +196,8 @@ fn options_that_would_have_no_effect_are_refused() {
         ("orders.json --max-faults 1 --faults kil", "expected kill, "),
         ("orders.json --max-faults 1 --html out --html-runs 2", "--html-runs"),
         ("orders.json --max-faults 1 --json --jsonl -", "both write"),
-        ("idle.json --max-faults 1", "= help: "),
+        ("orders.json --max-outage 5s", "--max-faults"),
+        ("idle.json --max-faults 1", "no message is written"),
     ] {
         project.highwater(&format!("sweep {line}")).assert(2, &[message]);
     }

@@ -98,7 +98,7 @@ const COMMANDS: &[(&str, &[Ending])] = &[
         (UnreadableInput, "broken.json REPORTS", 2, "broken.json"),
         (
             NothingToMeasure,
-            "traffic.json --skip kill-broker-1,kill-controller-101,wipe-broker-1,wipe-controller-101,rolling-restart,power-off-broker-1 REPORTS",
+            "traffic.json --faults kill --skip kill-broker-1,kill-controller-101 REPORTS",
             2,
             "no fault to run",
         ),

@@ -118,11 +118,3 @@ fn set_acks_reaches_the_producer() {
     let report = project.highwater("run a.json --seed 1 --json --set acks=all").json();
     assert_eq!((&report["ledger"]["acknowledged"], &report["ledger"]["lost"]), (&json!(10), &json!(0)));
 }
-
-#[test]
-fn an_audit_refuses_a_setting_of_clients() {
-    let project = Project::with(&[("a.json", loses_ten_messages())]);
-    project
-        .highwater("audit a.json --set acks=0")
-        .assert(2, &["--set acks", "an audit uses its own clients"]);
-}

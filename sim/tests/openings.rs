@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
-use search::audit;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 use story::Story;
 
 /// Runs steps on the topics `safe` and `weak`, whose only replica is on broker-3.
-fn story_of(steps: Value, expect: Value, audited: Option<&str>) -> Story {
+fn story_of(steps: Value, expect: Value) -> Story {
     let config = json!({ "enable.idempotence": false, "request.timeout.ms": 1000 });
     let producer =
         |topic| json!({ "producer": { "topic": topic, "rate": "10/s", "keys": 4, "config": config } });
@@ -21,10 +20,7 @@ fn story_of(steps: Value, expect: Value, audited: Option<&str>) -> Story {
         "finally": { "expect": [expect] },
     });
     let scenario = scenario::parse(Path::new("s.json"), document.to_string()).unwrap().variant(None).unwrap();
-    let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
-    if let Some(topic) = audited {
-        audit::Subject::Topic(topic.to_owned()).focus(&mut outcome);
-    }
+    let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
     Story::of(outcome.film.as_ref().unwrap(), &scenario, &outcome.report)
 }
 
@@ -53,7 +49,7 @@ fn a_message_is_lost_with_its_last_copy_and_not_with_that_of_its_leader() {
         { "start": ["broker-1", "broker-2"] },
         { "wait": "10s" },
     ]);
-    let story = story_of(steps, json!({ "client": "to-safe", "lost": 0 }), None);
+    let story = story_of(steps, json!({ "client": "to-safe", "lost": 0 }));
 
     let run = &story.run;
     let partition = run.partitions.iter().find(|it| it.name == "safe-0").unwrap();
@@ -63,36 +59,26 @@ fn a_message_is_lost_with_its_last_copy_and_not_with_that_of_its_leader() {
 
 #[test]
 fn an_unmet_expectation_opens_on_its_partition_although_another_had_a_fault() {
-    let story = story_of(outage(), json!({ "partition": "safe-1", "leader": 1 }), None);
+    let story = story_of(outage(), json!({ "partition": "safe-1", "leader": 1 }));
     assert_opens(&story, "isr:safe-1", 32.0..40.0, "Expected ");
 }
 
 #[test]
 fn an_exceeded_latency_opens_in_the_outage() {
-    let story =
-        story_of(outage(), json!({ "client": "to-weak", "lost": 0, "latency": { "max": "5s" } }), None);
+    let story = story_of(outage(), json!({ "client": "to-weak", "lost": 0, "latency": { "max": "5s" } }));
     assert_opens(&story, "isr:weak-0", 2.0..22.0, "Writes to topic weak are blocked for 2");
 }
 
 #[test]
 fn a_field_that_holds_does_not_move_the_opening() {
-    let story =
-        story_of(outage(), json!({ "client": "to-weak", "acked": 1, "latency": { "max": "60s" } }), None);
+    let story = story_of(outage(), json!({ "client": "to-weak", "acked": 1, "latency": { "max": "60s" } }));
     assert_opens(&story, "isr:weak-0", 32.0..40.0, "Expected ");
-}
-
-#[test]
-#[ignore = "slow: cargo slow-tests"]
-fn an_audit_opens_at_the_loss_of_its_topic() {
-    let steps = json!([{ "wait": "2s" }, { "kill": "broker-3" }, { "wait": "12s" }, { "wipe": "broker-3" }, { "wait": "20s" }]);
-    let story = story_of(steps, json!({ "client": "to-safe", "acked": 1 }), Some("weak"));
-    assert_opens(&story, "logs:weak-0", 14.0..14.1, "Topic weak loses 2");
 }
 
 #[test]
 fn a_duplicate_opens_when_it_is_written() {
     let intercept = json!({ "api": "Produce", "from": "to-weak", "do": "drop_response" });
     let steps = json!([{ "wait": "2s" }, { "intercept": intercept }, { "wait": "20s" }]);
-    let story = story_of(steps, json!({ "client": "to-weak", "duplicated": 0 }), None);
+    let story = story_of(steps, json!({ "client": "to-weak", "duplicated": 0 }));
     assert_opens(&story, "isr:weak-0", 2.0..4.0, "A message is in weak-0 twice.");
 }

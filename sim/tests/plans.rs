@@ -1,9 +1,10 @@
 //! The tree of plans: where plans go, which ones there are, and that a clone is the run of the saved file.
 
-use std::sync::Arc;
-
 use scenario::Scenario;
-use search::plans::{FaultKind, MomentKind, PlanResult, PlanSearch, Question, SearchError, SearchOptions};
+use scenario::fault::{FaultKind, Use};
+use search::plans::{
+    Entrance, Harm, MomentKind, PlanResult, PlanSearch, Question, Scale, SearchError, SearchOptions, Subject,
+};
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 
@@ -31,27 +32,35 @@ fn only(faults: &[FaultKind], repairs: MomentKind) -> SearchOptions {
         faults: faults.to_vec(),
         moments: vec![MomentKind::Isr],
         repairs: vec![repairs],
-        ..SearchOptions::default()
+        ..SearchOptions::of(Entrance::Sweep)
     }
 }
 
-fn try_search(document: &Value, options: &SearchOptions) -> Result<Arc<PlanSearch>, SearchError> {
+fn try_search(document: &Value, options: &SearchOptions) -> Result<PlanSearch, SearchError> {
     PlanSearch::new(&load(document.to_string()), 0, SEED, options)
 }
 
-fn kills(document: &Value) -> Arc<PlanSearch> {
+fn kills(document: &Value) -> PlanSearch {
     try_search(document, &only(&[FaultKind::Kill], MomentKind::AtOnce)).unwrap()
 }
 
 fn results(search: &PlanSearch, faults: u32, shard: (u64, u64)) -> impl Iterator<Item = PlanResult> {
-    let level = search.level(faults, shard);
-    (0..).map_while(move |position| level.run(position).unwrap()).flat_map(|batch| batch.results)
+    let level = search.level(faults, shard, &|| false).unwrap();
+    (0..level.batches()).flat_map(move |position| level.run(position, &|| false).unwrap().results)
 }
 
 fn file_without_faults(document: &Value) -> Value {
-    let search = kills(document);
-    let plan = results(&search, 0, (1, 1)).next().unwrap().plan;
-    serde_json::from_str(&search.counter_example(&plan, &[])).unwrap()
+    kills(document).run_single(None).unwrap().unwrap().document()
+}
+
+fn harms(search: &PlanSearch, faults: u32) -> Vec<(Subject, Harm)> {
+    let impacts = results(search, faults, (1, 1)).flat_map(|result| result.impacts);
+    let mut all = Vec::from_iter(
+        impacts.flat_map(|(subject, it)| it.damages.into_iter().map(move |it| (subject.clone(), it.harm))),
+    );
+    all.sort();
+    all.dedup();
+    all
 }
 
 #[test]
@@ -87,7 +96,7 @@ fn followers_are_one_target_until_something_tells_them_apart() {
     let targets = |change: &dyn Fn(&mut Value)| {
         let mut document = orders();
         change(&mut document);
-        kills(&document).count_batches(1, &|| false).unwrap().unwrap()
+        kills(&document).level(1, (1, 1), &|| false).unwrap().batches()
     };
     // The leader, a follower and the controller.
     assert_eq!(targets(&|_| {}), 3);
@@ -125,7 +134,10 @@ fn plans_have_the_values_that_the_swarm_has_drawn() {
 fn traffic_must_outlast_the_faults() {
     let mut document = orders();
     document["clients"]["shop"]["producer"]["count"] = 3.into();
-    assert!(matches!(try_search(&document, &SearchOptions::default()), Err(SearchError::NoTraffic { .. })));
+    assert!(matches!(
+        try_search(&document, &SearchOptions::of(Entrance::Sweep)),
+        Err(SearchError::NoTraffic { .. })
+    ));
 }
 
 #[test]
@@ -161,13 +173,16 @@ fn cloned_plan_is_the_run_of_its_file() {
     let mut document = orders();
     document["cluster"]["controllers"] = 3.into();
     document["topics"] = json!([{ "name": "orders", "replication_factor": 3 }]);
-    let options = SearchOptions { faults: FaultKind::ALL.to_vec(), ..SearchOptions::default() };
+    let options = SearchOptions {
+        faults: Entrance::Sweep.faults(Use::OnRequest),
+        ..SearchOptions::of(Entrance::Sweep)
+    };
     let search = try_search(&document, &options).unwrap();
 
-    let sample: Vec<PlanResult> = results(&search, 1, (1, 3)).chain(results(&search, 2, (1, 151))).collect();
+    let sample: Vec<PlanResult> = results(&search, 1, (1, 3)).chain(results(&search, 2, (1, 61))).collect();
     assert!(sample.len() > 100, "{}", sample.len());
     for result in sample {
-        let alone = load(search.counter_example(&result.plan, &[]));
+        let alone = load(search.document_of(&result.plan).unwrap().to_string());
         let report = runner::run(&alone, &RunOptions::of_seed(SEED)).unwrap().report;
         assert_eq!(report.digest, result.summary.digest, "{}", result.plan.description);
         assert_eq!(report.verdict, result.summary.verdict, "{}", result.plan.description);
@@ -181,16 +196,64 @@ fn no_wait_is_in_vain_after_a_controller_was_cut_off() {
     let mut document = orders();
     document["cluster"]["config"]["initial.broker.registration.timeout.ms"] = 6000.into();
     let faults = only(&[FaultKind::Kill, FaultKind::Cut], MomentKind::Settled);
-    let search =
-        try_search(&document, &SearchOptions { moments: vec![MomentKind::Election], ..faults }).unwrap();
+    let options = SearchOptions { moments: vec![MomentKind::Election], shortcuts: false, ..faults };
+    let search = try_search(&document, &options).unwrap();
 
     // All brokers are fenced in one instant, and broker-1 halts because it cannot register.
     let description = "cut controller-101 off from everybody; once orders-0 has no leader, kill broker-1; after 8s, \
                        start broker-1; after 8s, heal the network";
     let result = results(&search, 2, (1, 1)).find(|it| it.plan.description == description).unwrap();
-    let alone = load(search.counter_example(&result.plan, &[]));
+    let alone = load(search.document_of(&result.plan).unwrap().to_string());
     let report = runner::run(&alone, &RunOptions::of_seed(SEED)).unwrap().report;
 
     assert!(result.plan.steps.contains(&json!({ "start": "brokers" })));
     assert!(report.steps.iter().all(|step| !step.gave_up), "{:?}", report.steps);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn kill_finds_the_unreplicated_write_with_any_seed_and_rate() {
+    let options = SearchOptions { faults: vec![FaultKind::Kill], ..SearchOptions::of(Entrance::Sweep) };
+    for (seed, rate) in (1..).zip(["200/s", "4/s", "1/s", "20/m", "5/m"]) {
+        let mut document = orders();
+        document["clients"]["shop"]["producer"]["rate"] = rate.into();
+        document["clients"]["shop"]["producer"]["config"]["acks"] = 1.into();
+        let search = PlanSearch::new(&load(document.to_string()), 0, seed, &options).unwrap();
+        assert!(harms(&search, 1).contains(&(Subject::Topic("orders".to_owned()), Harm::Loss)), "{rate}");
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn client_dies_between_its_commit_and_its_work() {
+    let missed = |commit: &str| {
+        let mut document = orders();
+        let config = json!({ "auto.offset.reset": "earliest", "session.timeout.ms": 6000 });
+        document["clients"]["billing"] = json!({ "consumer": {
+            "topics": ["orders"], "group": "billing", "commit": commit, "processing": "1ms", "restart": "1s", "config": config,
+        } });
+        let search = try_search(&document, &only(&[FaultKind::ClientKill], MomentKind::Settled)).unwrap();
+        harms(&search, 1).contains(&(Subject::Group("billing".to_owned()), Harm::Missed))
+    };
+    assert_eq!([missed("before"), missed("after")], [true, false]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn counter_example_of_the_core_is_confirmed_on_the_whole_file() {
+    let mut document = orders();
+    document["cluster"]["brokers"] = 6.into();
+    document["topics"] = json!([{ "name": "orders", "partitions": 6, "replication_factor": 3, "config": { "min.insync.replicas": 1 } }]);
+    document["clients"]["shop"]["producer"]["keys"] = 60.into();
+    let search =
+        try_search(&document, &only(&[FaultKind::Cut, FaultKind::PowerOff], MomentKind::AtOnce)).unwrap();
+    let is_lost = |result: &PlanResult| result.broken.contains(&Question::Loss);
+
+    let found = results(&search, 2, (1, 1)).find(is_lost).unwrap().plan;
+    let plan = (&search, &found, &Subject::Topic("orders".to_owned()));
+    let whole = search.replay(Scale::Whole, plan, is_lost).unwrap().unwrap().document();
+
+    let partitions = |document: &Value| document["topics"][0]["assignment"].as_array().unwrap().len();
+    assert_eq!([partitions(&search.document_of(&found).unwrap()), partitions(&whole)], [1, 6]);
+    assert_eq!(whole["clients"], document["clients"]);
 }

@@ -54,7 +54,7 @@ def check_shortcuts(binary: Binary, row: Configuration, seed: int) -> Iterator[s
     print(f"{row.name}, seed {seed}: {cost(usual)}; without shortcuts, {cost(plain)}")
 
     depths = [[(it["text"], it["survives"], it["fails_with"]) for it in each.report["answers"]] for each in (usual, plain)]
-    if depths[0] != depths[1]:
+    if depths[0] != depths[1] or usual.report["survival"] != plain.report["survival"]:
         yield f"--no-shortcuts changes the answers: compare {usual.folder} with {plain.folder}"
 
 

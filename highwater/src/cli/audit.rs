@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use account::Verdict;
 use clap::Args;
 use scenario::text::{quote_argument, quote_path};
-use search::plans::{Aim, Entrance, FaultPlan, PlanSearch, Probe, SearchOptions};
+use search::plans::{Aim, Entrance, FaultPlan, PlanSearch, Probe, SearchOptions, Weight};
 use search::survival::claims_of;
 use search::survival::report::AuditCommands;
 use search::sweep::plan::{self, Plan};
@@ -350,5 +350,9 @@ fn replay(
     ));
     let claims = claims_of(&result);
     out::plain(&String::from_iter(claims.iter().map(|claim| format!("Audit: {claim}\n"))));
-    Ok(Verdict::of(claims.iter().map(|_| Verdict::Expectation).chain([outcome.report.verdict])).exit_code())
+
+    // Harm that Kafka allows is a finding, as in the whole audit.
+    let mut damages = result.impacts.values().flat_map(|impact| &impact.damages);
+    let is_finding = !claims.is_empty() && damages.all(|damage| damage.weight != Weight::Bug);
+    Ok(if is_finding { Verdict::Expectation } else { outcome.report.verdict }.exit_code())
 }

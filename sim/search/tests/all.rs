@@ -1,8 +1,9 @@
 //! The slow tests, in modules that follow those of `src`.
 
-mod audit {
-    mod grouping;
-}
 mod explore {
     mod tests;
+}
+mod plans {
+    mod grouping;
+    mod production;
 }

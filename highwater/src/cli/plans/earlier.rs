@@ -39,6 +39,7 @@ pub fn read<'a>(request: &Request<'_>, path: &'a Path) -> Result<EarlierVersion<
     Ok(EarlierVersion { path, content })
 }
 
+/// The GitHub action knows these words, and those for a file without an earlier version.
 fn of_earlier(path: &Path, error: &str) -> String {
     format!("{error}\n  = note: this is the earlier version, --against {}", path.display())
 }

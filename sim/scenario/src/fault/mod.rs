@@ -16,6 +16,7 @@ mod tests;
 mod until;
 
 pub use command::ToolRun;
+pub(crate) use hardware::disk_fault_word;
 pub use hardware::{FaultyDisk, Skew};
 pub use hosts::Hosts;
 pub use intercept::{AfterDrop, InterceptRule, Party, RequestAction, Times, When};

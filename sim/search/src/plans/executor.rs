@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use scenario::fault::FaultKind;
 use scenario::{Duration, Scenario, Step};
 use serde_json::Value;
 use sim::runner::environment::view::SimView;
@@ -27,13 +26,7 @@ pub struct Executor {
 
 impl Executor {
     pub fn new(base: Base, seed: u64, search: &SearchOptions) -> Executor {
-        let aims_at_requests =
-            |kind: &FaultKind| matches!(kind, FaultKind::RequestDrop | FaultKind::ClientKill);
-        let options = RunOptions {
-            milestones: true,
-            expects_intercepts: search.faults.iter().any(aims_at_requests),
-            ..RunOptions::of_seed(seed)
-        };
+        let options = RunOptions { milestones: true, expects_intercepts: true, ..RunOptions::of_seed(seed) };
         let clones = search.clones && Checkpoint::can_continue(&base.scenario);
         Executor { base, clones, options, parsed: Mutex::default() }
     }

@@ -217,10 +217,15 @@ impl Judge<'_> {
 
     fn add_findings(&mut self, outcome: &Outcome) {
         let problems = &outcome.report.unsettled.problems;
+        let has_one_voter = self.tree.base().scenario.cluster.controllers().len() == 1;
         for (index, finding) in outcome.findings.iter().enumerate() {
             let violation = &finding.violation;
             let is_forbidden = problems.iter().any(|problem| problem.kind.violation() == Some(index));
             let weight = match (is_forbidden, finding.exemption_kind) {
+                // As in Kafka, a single voter commits before it has flushed.
+                (true, None) if violation.checker == Checker::CommittedMetadataNeverLost && has_one_voter => {
+                    Weight::Forbidden
+                }
                 (true, None)
                     if !matches!(violation.subject, Violated::Invariant(_) | Violated::Program(_)) =>
                 {
@@ -386,6 +391,7 @@ impl Judge<'_> {
             report.violations.iter().any(|it| it.name == Checker::CommittedMetadataNeverLost.name());
         let lost: u64 = self.impacts.values().map(|impact| impact.lost).sum();
 
+        let has_lost_disk = self.has_fault(FaultKind::Wipe) || self.has_fault(FaultKind::ControllerWipe);
         let reason = if self.has_fault(FaultKind::ReplacePods) {
             let brokers = nodes.iter().filter(|node| node.broker && node.is_ephemeral).count();
             let voters = || nodes.iter().filter(|node| node.voter);
@@ -401,7 +407,7 @@ impl Judge<'_> {
             } else {
                 return;
             }
-        } else if has_lost_metadata && scenario.cluster.controllers().len() == 1 {
+        } else if has_lost_metadata && has_lost_disk && scenario.cluster.controllers().len() == 1 {
             "that disk had the only metadata log, with all topics, settings and ACLs".to_owned()
         } else {
             return;

@@ -86,6 +86,35 @@ fn first_faults(tree: &Tree, faults: usize) -> Result<Vec<Branch>, SearchError> 
     Ok(all)
 }
 
+/// Returns a whole plan of that many faults, or `None` at a dead end. `draw` returns a number below its argument.
+pub(super) fn random_plan(
+    tree: &Tree,
+    faults: usize,
+    draw: &mut dyn FnMut(usize) -> usize,
+) -> Result<Option<Branch>, SearchError> {
+    let mut choices = first_faults(tree, faults)?;
+    while !choices.is_empty() {
+        let mut branch = choices.swap_remove(draw(choices.len()));
+        if tree.has_missed(&mut branch)? {
+            break;
+        }
+        if branch.faults.len() == faults && branch.repairs.is_empty() {
+            return tree.ended(branch).map(Some);
+        }
+
+        let mut moments = tree.moments(&mut branch)?;
+        let mut moment = moments.swap_remove(draw(moments.len()));
+        let Some(state) = tree.executor.visit(&mut moment)?.map(Arc::new) else { return Ok(Some(moment)) };
+        choices = tree.repairs(&moment);
+        // There are far more faults than repairs, so the kind of the next action is drawn first.
+        if branch.faults.len() < faults && (choices.is_empty() || draw(2) == 0) {
+            let strike = |aim| moment.with_fault(aim, &state, tree.base());
+            choices = tree.faults(&moment, &state, faults).into_iter().map(strike).collect();
+        }
+    }
+    Ok(None)
+}
+
 /// Adds the new states that follow the last action of a branch, with any repairs in between.
 fn add_forks(
     tree: &Tree,

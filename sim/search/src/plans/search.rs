@@ -161,6 +161,17 @@ impl PlanSearch {
         Level::new((tree, known.clone().filter(|_| faults > 1)), self.case, faults as usize, shard)
     }
 
+    /// Runs a random plan, for a judge of the shortcuts: without them, all plans would take hours.
+    pub fn run_random(
+        &self,
+        faults: u32,
+        draw: &mut dyn FnMut(usize) -> usize,
+    ) -> Result<Option<PlanResult>, SearchError> {
+        let tree = self.tree(Scale::of_plans(faults))?;
+        let plan = super::level::random_plan(&tree, faults as usize, draw)?;
+        plan.map(|plan| Ok(PlanResult::of(&tree, &plan, self.case)?.0)).transpose()
+    }
+
     /// Runs a fault that lasts until the run has settled, or with `None` no fault at all.
     pub fn run_single(&self, fault: Option<Aim>) -> Result<Option<Replayed>, SearchError> {
         let strike = |aim| Move {
@@ -226,6 +237,11 @@ impl PlanSearch {
         all.truncate(MAX_RENAMINGS);
         all.push(Renaming::default());
         all
+    }
+
+    /// Returns the scenario whose run is the one that this search has made for a plan.
+    pub fn document_of(&self, plan: &FaultPlan) -> Result<Value, SearchError> {
+        Ok(self.tree(Scale::of_plans(plan.faults))?.base().with_plan(&plan.description, &plan.steps))
     }
 
     /// Returns the scenario of a plan that an earlier release has found, on the replicas that the seed places.

@@ -107,7 +107,8 @@ impl<'a> Reach<'a> {
                     text: "the quorum has no leader, so no partition gets a new one".to_owned(),
                     unmet: Some(Until::ActiveController),
                 }),
-                _ => needs.own.iter().find_map(|topic| self.stop_of_topic(topic, subjects)),
+                // Transactions have a topic of their own, which comes last.
+                _ => needs.own.iter().rev().find_map(|topic| self.stop_of_topic(topic, subjects)),
             };
             Some((subject.clone(), stop?))
         };

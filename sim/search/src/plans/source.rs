@@ -22,6 +22,8 @@ pub struct Source {
     pub scenario: Scenario,
     pub document: Value,
     pub default_topic: Option<DefaultTopic>,
+    /// False if the steps are those of an audit, and so have no lines in the user's file.
+    pub has_own_steps: bool,
     /// The position of each topic in `scenario`.
     indexes: BTreeMap<String, usize>,
 }
@@ -45,6 +47,7 @@ impl Source {
             scenario = audited(&scenario, &mut document)?;
         }
         Ok(Source {
+            has_own_steps: !options.is_audit(),
             default_topic: DefaultTopic::of(&scenario, options),
             indexes: scenario.topics.iter().map(|topic| topic.name.clone()).zip(0..).collect(),
             scenario,

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
+use checkers::Checker;
 use scenario::fault::FaultKind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -87,6 +88,10 @@ impl Earlier {
         let harm = &key.damage.harm;
         // Two faults in a row add their outages up, by how much is a matter of chance.
         if matches!(harm, Harm::Outage | Harm::FailedSends) && key.kinds.len() > 1 {
+            return false;
+        }
+        // Whether a power loss finds a single voter before its flush is chance too. Its outage shows what has got worse.
+        if matches!(harm, Harm::Check(name) if name == Checker::CommittedMetadataNeverLost.name()) {
             return false;
         }
         let had_it =

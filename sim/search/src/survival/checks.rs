@@ -54,7 +54,8 @@ fn of_case(report: &SurvivalReport, case: usize) -> Vec<Check> {
     let of_runs = Verdict::of(
         report.totals.verdicts.keys().filter(|(own, _)| *own == case).map(|(_, verdict)| *verdict),
     );
-    if report.is_plain(case) && of_runs.severity() > Verdict::of_checks(&all).severity() {
+    let has_plans = report.survival.cases[case].total_plans() > 0;
+    if has_plans && report.is_plain(case) && of_runs.severity() > Verdict::of_checks(&all).severity() {
         let remark = Remark::new(of_runs.name(), format!("a plan has ended with {}", of_runs.label()));
         all.push(Check::new(
             report.sweep.cases[case].check_name("the verdicts of all plans"),

@@ -135,7 +135,7 @@ fn counter_example(harms: &[&CountedHarm], inquiry: &Inquiry<'_>) -> Result<Coun
         }
     }
     // A run with programs need not repeat.
-    Ok(example(first, &plan.description, search.document_of_steps(plan), false, None))
+    Ok(example(first, &plan.description, search.document_of(plan)?, !search.is_reduced(plan.faults)?, None))
 }
 
 /// A loss and the invariant that it breaks are one event, and so one finding.

@@ -362,7 +362,10 @@ impl SurvivalReport<'_> {
 
         let table = self.table(case, false);
         if let Some(table) = &table {
-            let width = WIDTH - CELL_WIDTH * table.columns.len() - 1;
+            // With all columns, long names make the table wider than the page.
+            let room = WIDTH - CELL_WIDTH * table.columns.len() - 1;
+            let longest = table.rows.iter().map(|row| row.heading(room - 2).chars().count() + 2).max();
+            let width = room.max(longest.unwrap_or(0));
             let mut write = |heading: &str, cells: Vec<String>| {
                 let cells =
                     String::from_iter(cells.iter().map(|cell| format!(" {cell:<0$}", CELL_WIDTH - 1)));

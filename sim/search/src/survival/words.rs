@@ -127,7 +127,10 @@ impl Finding {
         // The lines of a counter-example are not those of the user's file.
         let run = &gravest.example.tried.summary;
         let invariant = run.invariants.iter().find(|it| *gravest.harm() == Harm::Invariant(it.name.clone()));
-        block.line = Some(invariant.map_or(run.source_line, |it| it.line).max(1));
+        block.line = invariant
+            .map(|it| it.line)
+            .or(source.has_own_steps.then_some(run.source_line))
+            .map(|line| line.max(1));
 
         if let Some(event) = event.filter(|_| self.needs_reruns()) {
             (block.cause, block.fix) = (event.cause, event.fix);

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use scenario::origin::ScenarioOrigins;
 use scenario::{Duration, ScenarioFile};
-use search::audit::{
-    AcceptedEntries, Audit, Diagnosis, Grouping, Probe, Results, Sample, SampleSize, Subject,
-};
+use search::plans::{Entrance, MomentKind, PlanSearch, SearchError, SearchOptions, Subject};
+use search::survival::AcceptedEntries;
+use search::survival::answers::{Survival, TriedPlan};
+use search::survival::findings::{Diagnosis, Effort, Inquiry};
 use serde_json::{Map, Value, json};
-use sim::runner::RunOptions;
 use xxhash_rust::xxh3::xxh3_64;
 
 const SEED: u64 = 1;
@@ -31,45 +31,59 @@ fn parse(document: &Value) -> ScenarioFile {
     scenario::parse(Path::new("drawn.json"), format!("{document:#}")).unwrap()
 }
 
-fn audit(file: &ScenarioFile, grouping: Grouping) -> Arc<Audit> {
-    let mut audit = Audit::new(file, None, &[], Probe::ALL.to_vec(), MAX_OUTAGE).unwrap();
-    audit.grouping = grouping;
-    Arc::new(audit)
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Grouping {
+    On,
+    Off,
 }
 
-fn sample(document: &Value) -> Sample {
-    Sample::new(audit(&parse(document), Grouping::On), SEED)
+fn audit(file: &ScenarioFile, grouping: Grouping) -> Result<PlanSearch, SearchError> {
+    let options = SearchOptions {
+        max_outage: MAX_OUTAGE,
+        repairs: vec![MomentKind::Settled],
+        shortcuts: grouping == Grouping::On,
+        ..SearchOptions::of(Entrance::Audit)
+    };
+    PlanSearch::new(&file.variant(None).unwrap(), 0, SEED, &options)
 }
 
-fn run(audit: &Arc<Audit>) -> Results {
-    let sample = Sample::new(audit.clone(), SEED);
-    let mut results = Results::default();
-    for index in sample.faults() {
-        let fault = &audit.faults[index];
-        let scenario = sample.file(fault).unwrap().variant(None).unwrap();
-        let (measured, _) = sample.measure(fault, &scenario, &RunOptions::of_seed(SEED)).unwrap();
-        assert!(audit.grouping == Grouping::On || measured.represented.values().all(Vec::is_empty));
-        results.add(index, SEED, measured);
-    }
-    results
+/// Returns the assignments of the declared topics that are simulated.
+fn sample(document: &Value) -> Result<Vec<Vec<Vec<i32>>>, SearchError> {
+    let search = audit(&parse(document), Grouping::On)?;
+    let declared =
+        search.sample().topics.iter().filter(|topic| search.source.index_of(&topic.name).is_some());
+    Ok(declared.map(|topic| topic.assignment.clone().unwrap()).collect())
 }
 
 fn findings(document: &Value, grouping: Grouping) -> BTreeSet<ComparedFinding> {
     let file = parse(document);
-    let audit = audit(&file, grouping);
-    let origins = ScenarioOrigins::new(&file);
-
-    let mut diagnosis =
-        Diagnosis::new(&audit, run(&audit), &|item| origins.of(item), &AcceptedEntries::default());
-    if let Some(trial) = diagnosis.trial(&audit).map(Arc::new) {
-        diagnosis.add_trial(&trial, run(&trial));
+    let search = Arc::new(audit(&file, grouping).unwrap());
+    let mut survival = Survival::new(1, [&*search]);
+    for faults in 0..=1 {
+        let level = search.level(faults, (1, 1), &|| false).unwrap();
+        for batch in (0..level.batches()).map(|position| level.run(position, &|| false).unwrap()) {
+            for (index, result) in (0..).zip(batch.results) {
+                survival.add(TriedPlan::new(result, 0, (faults, batch.number, index)), &search);
+            }
+        }
     }
 
+    let origins = ScenarioOrigins::new(&file);
+    let inquiry = Inquiry {
+        search_of: &|_| Ok(search.clone()),
+        search: search.clone(),
+        origins: &|item| origins.of(item),
+        accepted: &AcceptedEntries::default(),
+        earlier: None,
+        effort: Effort::Fixes,
+        jobs: 1,
+    };
+    let diagnosis = Diagnosis::new(&survival.cases[0], &inquiry).unwrap();
     let compared = diagnosis.findings.iter().map(|finding| ComparedFinding {
         title: finding.title.clone(),
-        subjects: finding.subjects().cloned().collect(),
+        subjects: finding.subjects().into_iter().cloned().collect(),
         edits: finding.edits.iter().map(|it| (it.lines.clone(), it.key.clone(), it.new.clone())).collect(),
-        remedy_helps: finding.after.as_ref().map(|run| !run.impact.fails()),
+        remedy_helps: finding.after.as_ref().map(|left| left.damages.is_empty()),
     });
     compared.collect()
 }
@@ -171,7 +185,7 @@ fn drawn_clusters_have_the_same_findings_without_grouping() {
     for draw in first.parse::<u64>().unwrap()..end.parse().unwrap() {
         let document = ClusterGenerator(draw).document();
         let topics = document["topics"].as_array().unwrap().len();
-        let simulated = sample(&document).size().topics;
+        let simulated = sample(&document).unwrap().len();
         left_out += topics - simulated;
 
         let grouped = findings(&document, Grouping::On);
@@ -209,10 +223,11 @@ fn the_comparison_notices_a_key_that_ignores_assignments() {
 fn the_runs_of_2000_equal_topics_are_those_of_20() {
     let definition = json!({ "partitions": 12, "replication_factor": 2, "config": { "unclean.leader.election.enable": true } });
     let [few, many] = [20, 2000].map(|count| {
-        let sample = sample(&with_topics(cluster("abc", None), count, definition.clone()));
-        assert_eq!(sample.size().topics, 1);
-        Vec::from_iter(
-            sample.faults().iter().map(|index| sample.file(&sample.audit.faults[*index]).unwrap().text),
+        let file = parse(&with_topics(cluster("abc", None), count, definition.clone()));
+        let search = audit(&file, Grouping::On).unwrap();
+        (
+            search.sample().document().unwrap(),
+            Vec::from_iter(search.single_faults().iter().map(|it| it.name())),
         )
     });
     assert_eq!(few, many);
@@ -222,20 +237,19 @@ fn the_runs_of_2000_equal_topics_are_those_of_20() {
 fn an_unlucky_placement_is_simulated_unless_racks_prevent_it() {
     for (key, is_possible) in [("zone", true), ("rack", false)] {
         let definition = json!({ "partitions": 1, "replication_factor": 2 });
-        let sample = sample(&with_topics(cluster("aabcde", Some(key)), 100, definition));
-        let topics = sample.file(&sample.audit.faults[0]).unwrap().variant(None).unwrap().topics;
+        let topics = sample(&with_topics(cluster("aabcde", Some(key)), 100, definition)).unwrap();
 
-        let mut partitions = topics.iter().flat_map(|topic| topic.assignment.iter().flatten());
+        let mut partitions = topics.iter().flatten();
         assert_eq!(partitions.any(|replicas| replicas.iter().all(|id| *id <= 2)), is_possible, "{key}");
     }
 }
 
 #[test]
 fn only_unequal_topics_count_towards_the_limit() {
-    let check = |document: &Value| Sample::checked(audit(&parse(document), Grouping::On), SEED);
+    let check = |document: &Value| sample(document).map(|topics| Vec::from_iter(topics.iter().map(Vec::len)));
     let mut document =
         with_topics(cluster("abc", None), 110, json!({ "partitions": 9000, "replication_factor": 3 }));
-    assert_eq!(check(&document).unwrap().size(), SampleSize { topics: 1, partitions: 100 });
+    assert_eq!(check(&document).unwrap(), [100]);
 
     (0..110_usize)
         .for_each(|index| document["topics"][index]["config"] = json!({ "retention.ms": 1000 + index }));
@@ -245,15 +259,14 @@ fn only_unequal_topics_count_towards_the_limit() {
     // No run lasts for a day.
     (0..110_usize)
         .for_each(|index| document["topics"][index]["config"]["retention.ms"] = json!(86_400_000 + index));
-    assert_eq!(check(&document).unwrap().size().topics, 1);
+    assert_eq!(check(&document).unwrap(), [100]);
 }
 
 #[test]
 fn a_large_topic_keeps_its_only_weak_partition() {
     let mut assignment = vec![[1, 3]; 500];
     assignment[400] = [1, 2];
-    let sample = sample(&with_topics(cluster("aab", Some("rack")), 1, json!({ "assignment": assignment })));
-
-    let topics = sample.file(&sample.audit.faults[0]).unwrap().variant(None).unwrap().topics;
-    assert_eq!(topics[0].assignment.as_ref().unwrap()[99..], [[1, 3], [1, 2]]);
+    let topics =
+        sample(&with_topics(cluster("aab", Some("rack")), 1, json!({ "assignment": assignment }))).unwrap();
+    assert_eq!(topics[0][99..], [[1, 3], [1, 2]]);
 }

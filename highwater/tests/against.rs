@@ -1,0 +1,137 @@
+//! `--against`: a search fails only for what has got worse, and names the change.
+
+use serde_json::{Value, json};
+
+use crate::project::Project;
+
+const SWEEP: &str = "sweep new.json --max-faults 1 --faults kill,wipe --repairs settled";
+
+/// An imperfect cluster: `cache` has one replica.
+fn old() -> Value {
+    json!({
+        "cluster": { "brokers": 3, "config": { "broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 500 } },
+        "topics": [
+            { "name": "orders", "replication_factor": 3, "config": { "min.insync.replicas": 2 } },
+            { "name": "cache", "replication_factor": 1 },
+        ],
+        "clients": { "shop": { "producer": { "topic": "orders", "rate": "2/s", "config": { "acks": "all" } } } },
+        "steps": [{ "wait": "2s" }],
+    })
+}
+
+fn project(change: impl Fn(&mut Value)) -> Project {
+    let mut new = old();
+    change(&mut new);
+    let project = Project::with(&[("old.json", old())]);
+    project.write("new.json", &format!("{new:#}"));
+    project
+}
+
+fn add_topic(document: &mut Value, replicas: u32) {
+    let topic = json!({ "name": "mail", "replication_factor": replicas, "config": { "min.insync.replicas": replicas.min(2) } });
+    document["topics"].as_array_mut().unwrap().push(topic);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn an_imperfect_cluster_passes_with_a_harmless_change() {
+    let project = project(|new| {
+        new["topics"][0]["partitions"] = 3.into();
+        new["topics"][1]["partitions"] = 2.into();
+        add_topic(new, 3);
+    });
+    project.highwater(&format!("{SWEEP} --fail-on-loss")).assert(3, &["topic cache loses"]);
+    project
+        .highwater(&format!("{SWEEP} --fail-on-loss --against old.json"))
+        .assert(0, &["PASS no regression"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn each_regression_is_named_with_its_line() {
+    type Change = fn(&mut Value);
+    let regressions: [(Change, i32, &str, &str); 3] = [
+        (
+            |new| new["clients"]["shop"]["producer"]["config"]["acks"] = "1".into(),
+            3,
+            "topic orders",
+            r#""acks": "1""#,
+        ),
+        (
+            |new| new["topics"][0]["config"]["min.insync.replicas"] = 3.into(),
+            1,
+            "topic orders",
+            r#""min.insync.replicas": 3"#,
+        ),
+        (|new| add_topic(new, 1), 3, "topic mail", r#""replication_factor": 1"#),
+    ];
+    for (change, code, subject, setting) in regressions {
+        let project = project(change);
+        let printed = project.highwater(&format!("{SWEEP} --against old.json --json"));
+        printed.assert(code, &[]);
+
+        let document = printed.json();
+        let [finding] = &document["findings"].as_array().unwrap()[..] else {
+            panic!("{:#}", document["findings"])
+        };
+        assert_eq!(finding["subjects"], json!([subject]));
+        let line = finding["line"].as_u64().unwrap() as usize;
+        assert!(project.read("new.json").lines().nth(line - 1).unwrap().contains(setting), "{finding:#}");
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_stored_result_stands_for_its_file_if_it_has_the_same_plans() {
+    let project = project(|new| new["topics"][0]["config"]["min.insync.replicas"] = 3.into());
+    let store = |options: &str| {
+        project.write(
+            "old.out",
+            &project.highwater(&format!("{} --json {options}", SWEEP.replace("new", "old"))).stdout,
+        );
+        project.highwater(&format!("{SWEEP} --against old.out"))
+    };
+    assert_eq!(store("").stdout, project.highwater(&format!("{SWEEP} --against old.json")).stdout);
+    store("--faults cut").assert(2, &["it is the result of `sweep --faults kill,cut,wipe "]);
+    store("--budget 1ms").assert(2, &["has not tried all plans of 1 fault"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_budget_that_ends_in_the_earlier_version_decides_nothing() {
+    let printed = project(|_| {}).highwater("sweep new.json --max-faults 3 --against old.json --budget 2s");
+    printed.assert(7, &["UNDECIDED no regression in 0 plans"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn deployment_files_are_compared_with_those_of_an_earlier_checkout() {
+    const KAFKA: &str = include_str!("../../examples/kafka.yaml");
+    const SOUND: &str = "partitions: 3, replicas: 3";
+    let project = Project::with(&[]);
+    project.write("base/deploy/kafka.yaml", KAFKA);
+    project.write("deploy/kafka.yaml", KAFKA);
+    let audit = || project.highwater("audit deploy/kafka.yaml --faults kill --against base");
+    project.highwater("audit deploy/kafka.yaml --faults kill").assert(1, &[]);
+    audit().assert(0, &["no regression"]);
+
+    let line = 1 + KAFKA.lines().position(|line| line.contains(SOUND)).unwrap();
+    project.write("deploy/kafka.yaml", &KAFKA.replace(SOUND, "partitions: 3, replicas: 2"));
+    audit().assert(1, &[&format!("--> deploy/kafka.yaml:{line} "), "1 regression"]);
+}
+
+#[test]
+fn what_cannot_be_compared_is_refused() {
+    let project = project(|_| {});
+    project.write("broken.json", "{");
+    project.write("base/other.json", &old().to_string());
+    for (options, message) in [
+        ("--against old.json", "--max-faults"),
+        ("--max-faults 1 --against old.json --shard 1/2", "--shard"),
+        ("--max-faults 1 --against broken.json", "this is the earlier version, --against broken.json"),
+        ("--max-faults 1 --against base", "it has no earlier version of"),
+        ("--max-faults 1 --against old.json --junit old.json", "old.json"),
+    ] {
+        project.highwater(&format!("sweep new.json {options}")).assert(2, &[message]);
+    }
+}
