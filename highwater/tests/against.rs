@@ -87,7 +87,7 @@ fn a_stored_result_stands_for_its_file_if_it_has_the_same_plans() {
     let store = |options: &str| {
         project.write(
             "old.out",
-            &project.highwater(&format!("{} --json {options}", SWEEP.replace("new", "old"))).stdout,
+            &project.highwater(format!("{} --json {options}", SWEEP.replace("new", "old")).trim()).stdout,
         );
         project.highwater(&format!("{SWEEP} --against old.out"))
     };

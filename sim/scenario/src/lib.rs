@@ -22,6 +22,7 @@ pub mod mutants;
 
 mod syntax;
 
+mod fault_kinds;
 pub mod format;
 
 pub mod fault;

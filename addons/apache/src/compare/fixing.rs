@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use account::{ScheduledStep, StepReport};
 use history::film::Film;
 use history::film::format::Kind;
-use scenario::{LoadError, Scenario, ScenarioFile};
+use scenario::fault::{Action, GeneratedStep, Until};
+use scenario::{Duration, LoadError, Scenario, ScenarioFile};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos::{self, ScheduleError};
 use sim::runner::{self, RunError, RunOptions};
 
 /// Kafka gives up a controlled shutdown after five minutes.
-const LONGEST_SHUTDOWN: &str = "6m";
+const LONGEST_SHUTDOWN: Duration = Duration(6 * 60 * 1_000_000_000);
 
 #[derive(Debug, thiserror::Error)]
 pub enum FixError {
@@ -103,7 +104,9 @@ fn awaiting_stops(schedule: &[ScheduledStep], scenario: &Scenario) -> Vec<Schedu
         if let Some(node) = node_of("start")
             && stopping.remove(node)
         {
-            let step = json!({ "expect": { "node": node, "state": { "not": "stopping" } }, "within": LONGEST_SHUTDOWN });
+            let step =
+                GeneratedStep::from(Action::ExpectWithin(Until::NotStopping(node.into()), LONGEST_SHUTDOWN))
+                    .to_json();
             steps.push(ScheduledStep { step, ..*scheduled });
         }
         steps.push(scheduled.clone());

@@ -5,20 +5,8 @@ use world::{Between, CorruptionTarget, FaultKind as DiskFaultKind};
 
 use super::Hosts;
 use super::step::without_nulls;
+use crate::format::verbs::disk_fault_word;
 use crate::{Duration, DurationRange};
-
-pub(crate) fn disk_fault_word(kind: DiskFaultKind) -> &'static str {
-    match kind {
-        DiskFaultKind::Full => "full",
-        DiskFaultKind::Slow(_) => "slow",
-        DiskFaultKind::ReadError => "read_error",
-        DiskFaultKind::WriteError => "write_error",
-        DiskFaultKind::SyncError => "sync_error",
-        DiskFaultKind::LyingSync => "lying_sync",
-        DiskFaultKind::BitFlip(..) => "bit_flip",
-        DiskFaultKind::Offline => "offline",
-    }
-}
 
 /// A fault of a node's disk, or of a part of it.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,19 +8,17 @@ mod command;
 mod hardware;
 mod hosts;
 mod intercept;
-mod kind;
 mod network;
 mod step;
 #[cfg(test)]
 mod tests;
 mod until;
 
+pub use crate::fault_kinds::{FaultKind, FaultRow, Targets, Use};
 pub use command::ToolRun;
-pub(crate) use hardware::disk_fault_word;
 pub use hardware::{FaultyDisk, Skew};
 pub use hosts::Hosts;
 pub use intercept::{AfterDrop, InterceptRule, Party, RequestAction, Times, When};
-pub use kind::{FaultKind, FaultRow, Targets, Use};
 pub use network::{CutShape, Links, Lookups};
 pub use step::{Action, GeneratedStep};
 pub use until::Until;

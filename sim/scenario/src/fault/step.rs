@@ -21,6 +21,8 @@ pub struct GeneratedStep {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     Wait(Duration),
+    /// For a time that a run has drawn. A `Duration` is written with three decimals, which would change that run.
+    WaitNanos(u64),
     /// Waits for a state, and goes on without it when the time is up.
     Await(Until, Duration),
     /// Fails the run unless the state holds at once.
@@ -134,6 +136,7 @@ impl Action {
     fn keys(&self) -> Value {
         match self {
             Action::Wait(time) => json!({ "wait": time.to_string() }),
+            Action::WaitNanos(time) => json!({ "wait": format!("{time}ns") }),
             Action::Await(state, within) => {
                 json!({ "expect": state.to_json(), "within": within.to_string(), "optional": true })
             }

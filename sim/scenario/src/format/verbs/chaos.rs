@@ -3,7 +3,7 @@
 use super::VerbSpec;
 use crate::Verb;
 use crate::diagnostic::Diagnostic;
-use crate::fault::{FaultKind, Use};
+use crate::fault_kinds::{FaultKind, Use};
 use crate::syntax::read;
 use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
 use crate::syntax::tree::Tree;

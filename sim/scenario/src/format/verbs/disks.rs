@@ -4,7 +4,6 @@ use world::Between;
 
 use super::VerbSpec;
 use crate::diagnostic::Diagnostic;
-use crate::fault::disk_fault_word;
 use crate::format::names::{Names, TARGET, one_node};
 use crate::format::values::parse_partition;
 use crate::syntax::read;
@@ -94,6 +93,19 @@ impl DiskFault {
             None => "none",
             Some(kind) => disk_fault_word(kind),
         }
+    }
+}
+
+pub(crate) fn disk_fault_word(kind: FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Full => "full",
+        FaultKind::Slow(_) => "slow",
+        FaultKind::ReadError => "read_error",
+        FaultKind::WriteError => "write_error",
+        FaultKind::SyncError => "sync_error",
+        FaultKind::LyingSync => "lying_sync",
+        FaultKind::BitFlip(..) => "bit_flip",
+        FaultKind::Offline => "offline",
     }
 }
 

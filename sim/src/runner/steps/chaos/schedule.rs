@@ -2,6 +2,7 @@
 //! `chaos`.
 
 use account::{RunReport, ScheduledStep};
+use scenario::fault::{Action, GeneratedStep};
 use scenario::units;
 use serde_json::{Value, json};
 use wire::sans_io::Nanos;
@@ -66,8 +67,7 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
         let mut now = 0;
         let mut wait = |until: u64, all: &mut Vec<Value>| {
             if until > now {
-                // `Action::Wait` would round the time, and so change the run.
-                all.push(json!({ "wait": format!("{}ns", until - now) }));
+                all.push(GeneratedStep::from(Action::WaitNanos(until - now)).to_json());
                 now = until;
             }
         };
