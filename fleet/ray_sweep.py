@@ -253,6 +253,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--test", action="store_true", help="run `highwater test` instead of a scenario")
     parser.add_argument("--seeds", help="seeds and ranges, such as 1..500 or 5,8,20..30")
     parser.add_argument("--max-faults", metavar="N", help="try every plan of up to N faults; --seeds is then optional")
+    parser.add_argument("--against", metavar="OLD", help="with --max-faults: fail only for what got worse since OLD")
     parser.add_argument("--budget", metavar="TIME", help="with --test: the time for which each shard searches")
     parser.add_argument("--shards", type=int, default=0, metavar="N", help="default: four per core; one for a test or plans")
     parser.add_argument("--files", action="append", default=[], metavar="PATH", help="send this file or folder; may be repeated")
@@ -277,6 +278,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
         args.scenario = args.scenario or (options.pop(0) if options and not options[0].startswith("-") else None)
         if not args.scenario or not (args.seeds or args.has_plans) or args.budget or args.program:
             parser.error("a sweep needs a scenario and --seeds or --max-faults; --budget and a program's command need --test")
+    if args.against and not args.has_plans:
+        parser.error("--against needs --max-faults")
     if args.shards < 0:
         parser.error("--shards must be positive")
     args.options = [
@@ -403,7 +406,9 @@ def main() -> int:
         os.dup2(standard_output, 1)
         os.close(standard_output)
     subject = ["test"] if args.test else ["sweep", args.scenario]
-    merge = [args.highwater, *subject, *args.options, *(["--json"] if args.json else []), "--merge", *files, *args.program]
+    # A shard has only some of the plans, so only the merge can compare them with an earlier version.
+    merge_options = [*(["--against", args.against] if args.against else []), *(["--json"] if args.json else [])]
+    merge = [args.highwater, *subject, *args.options, *merge_options, "--merge", *files, *args.program]
     return subprocess.run(merge, check=False).returncode
 
 

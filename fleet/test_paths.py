@@ -124,10 +124,16 @@ def plans_get_the_answers_of_one_machine(place: Place) -> None:
 
     serial = place.run(place.binary, "sweep", "mine.json", "--max-faults", "1", "--json", *options)
     assert done.returncode == serial.returncode == 3, done.stderr
-    for key in ("digest", "answers"):
+    for key in ("digest", "answers", "survival", "findings"):
         assert json.loads(done.stdout)[key] == json.loads(serial.stdout)[key], key
     # The counter-examples that the merge has written are no change.
     assert "2 of 2 parts are there already" in place.fleet(*words).stderr
+
+    # The same parts pass against a version that loses as much.
+    (place.root / "base.json").write_text(serial.stdout)
+    compared = place.fleet("--against", "../../base.json", *words)
+    assert compared.returncode == 0 and "2 of 2 parts are there already" in compared.stderr, compared.stderr
+    place.refuses("--against needs --max-faults", "mine.json", "--seeds", "1..2", "--against", "../../base.json")
 
 
 def a_test_runs_its_program_in_one_folder_on_all_machines(place: Place) -> None:
