@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::project::Project;
+use crate::project::{Printed, Project};
 
 const SWEEP: &str = "sweep new.json --max-faults 1 --faults kill,wipe --repairs settled";
 
@@ -118,6 +118,102 @@ fn deployment_files_are_compared_with_those_of_an_earlier_checkout() {
     let line = 1 + KAFKA.lines().position(|line| line.contains(SOUND)).unwrap();
     project.write("deploy/kafka.yaml", &KAFKA.replace(SOUND, "partitions: 3, replicas: 2"));
     audit().assert(1, &[&format!("--> deploy/kafka.yaml:{line} "), "1 regression"]);
+}
+
+/// Compares two changes of [`old`] by kills.
+fn compare(before: impl Fn(&mut Value), after: impl Fn(&mut Value), options: &str) -> Printed {
+    let mut earlier = old();
+    before(&mut earlier);
+    let project = project(|new| {
+        before(new);
+        after(new);
+    });
+    project.write("old.json", &earlier.to_string());
+    project
+        .highwater(format!("sweep new.json --max-faults 1 --faults kill --against old.json {options}").trim())
+}
+
+fn weaken_shop(document: &mut Value) {
+    document["clients"]["shop"]["producer"]["config"]["acks"] = "1".into();
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn no_old_weakness_and_no_other_allowance_excuses_a_regression() {
+    let weak_twin = |it: &mut Value| {
+        it["topics"][1] =
+            json!({ "name": "cache", "replication_factor": 3, "config": { "min.insync.replicas": 2 } });
+        it["topics"].as_array_mut().unwrap().reverse();
+        it["clients"]["clicks"] =
+            json!({ "producer": { "topic": "cache", "rate": "2/s", "config": { "acks": "1" } } });
+    };
+    compare(weak_twin, weaken_shop, "").assert(3, &["topic orders now loses"]);
+
+    let allow =
+        |it: &mut Value, allowed: Value| it["finally"] = json!({ "violations": { "allow": allowed } });
+    let after = |it: &mut Value| {
+        weaken_shop(it);
+        allow(it, json!(["lost-write", { "duplicate": "cache" }]));
+    };
+    compare(|it| allow(it, json!(["lost-write"])), after, "").assert(3, &["topic orders now loses"]);
+    let meant = |it: &mut Value| {
+        weaken_shop(it);
+        allow(it, json!(["lost-write", "duplicate", "nonmonotonic-send"]));
+    };
+    compare(|_| {}, meant, "").assert(0, &["no regression"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn an_expectation_that_fails_in_both_versions_leaves_the_change_undecided() {
+    let unmet = |it: &mut Value| {
+        it["steps"] = json!([{ "wait": "2s" }, { "expect": { "topic": "orders", "isr_size": 4 } }])
+    };
+    let printed = compare(unmet, weaken_shop, "");
+    assert!(printed.code != 0 && printed.text().contains("since the run ends before it"), "{printed:?}");
+
+    let bound =
+        |it: &mut Value| it["finally"] = json!({ "expect": [{ "client": "shop", "longest_outage": "1s" }] });
+    compare(bound, |_| {}, "").assert(7, &["The earlier version fails there too"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn names_for_racks_and_invariants_are_no_regression() {
+    let named = |name: &'static str| {
+        move |it: &mut Value| {
+            it["invariants"] = json!([{ "name": name, "always": { "topic": "orders", "isr_size": 3 } }])
+        }
+    };
+    compare(named("full"), named("three copies"), "").assert(0, &["no regression"]);
+
+    let racks = |it: &mut Value| {
+        let in_racks = |ids: [&str; 3]| {
+            Value::from_iter(
+                ids.into_iter().zip(["a", "b", "c"]).map(|(id, rack)| (id, json!({ "rack": rack }))),
+            )
+        };
+        it["cluster"]["brokers"] = in_racks(["1", "2", "3"]);
+        it["cluster"]["controllers"] = in_racks(["101", "102", "103"]);
+    };
+    compare(|_| {}, racks, "--faults power_off,rack").assert(0, &["no regression"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn no_password_is_stored_or_blamed() {
+    let password = |it: &mut Value, password: &str| {
+        it["cluster"]["security"] = json!({ "users": { "alice": password } });
+        it["clients"]["shop"]["producer"]["user"] = "alice".into();
+        it["clients"]["shop"]["producer"]["password"] = password.into();
+    };
+    let after = |it: &mut Value| {
+        password(it, "NewSecret2");
+        weaken_shop(it);
+    };
+    let printed = compare(|it| password(it, "OldSecret1"), after, "--json");
+    assert_eq!(printed.json()["findings"][0]["changed"], json!(["acks of shop is now 1, and was all"]));
+    assert!(!printed.text().contains("Secret"), "{printed:?}");
 }
 
 #[test]

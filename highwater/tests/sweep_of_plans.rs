@@ -184,6 +184,61 @@ fn the_size_is_printed_first_and_a_finding_can_be_accepted() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn an_accepted_single_voter_excuses_no_expectation() {
+    let mut scenario = orders();
+    scenario["finally"]["expect"] = json!([{ "client": "shop", "longest_outage": "1s" }]);
+    let project = Project::with(&[("orders.json", scenario)]);
+    let entries =
+        ["one-voter", "no-recovery"].map(|name| json!({ "audit": name, "reason": "A test cluster." }));
+    project.write("highwater-accepted.json", &json!(entries).to_string());
+    project.highwater("sweep orders.json --max-faults 1 --faults kill").assert(1, &["longest outage"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_slow_consumer_keeps_its_load_and_an_unused_partition_is_probed() {
+    let mut slow = orders();
+    slow["topics"][0]["config"] = json!({ "retention.ms": 15_000, "segment.ms": 5_000 });
+    slow["clients"]["shop"]["producer"]["rate"] = "20/s".into();
+    let mut busy = orders();
+    busy["clients"]["billing"] =
+        json!({ "consumer": { "topics": ["orders"], "group": "billing", "processing": "400ms" } });
+    let mut unused = orders();
+    unused["topics"] = json!([{ "name": "orders", "assignment": [[1], [2]] }]);
+    unused["clients"]["shop"]["producer"]["partition"] = 0.into();
+
+    let project = Project::with(&[("slow.json", slow), ("busy.json", busy), ("unused.json", unused)]);
+    for name in ["slow.json", "busy.json"] {
+        let printed = project.highwater(&format!("sweep {name} --max-faults 1 --faults request_drop"));
+        assert!(
+            printed.stdout.contains("Not tried") && !printed.stdout.contains("thin traffic"),
+            "{printed:?}"
+        );
+    }
+    let lost = project.highwater("audit unused.json --replay wipe-broker-2");
+    lost.assert(1, &["lost"]);
+    assert!(
+        project.highwater("audit unused.json --replay no-fault --print").json()["clients"]["to-orders"]
+            .is_object()
+    );
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn an_audit_leaves_out_only_the_invariants_that_it_cannot_check() {
+    let mut scenario = orders();
+    scenario["clients"]["manual"] = json!({ "producer": { "topic": "orders", "count": 0 } });
+    scenario["invariants"] = json!([
+        { "name": "by hand", "always": { "client": "manual", "lost": 0 } },
+        { "name": "full", "always": { "topic": "orders", "isr_size": 2 } },
+    ]);
+    let printed = Project::with(&[("orders.json", scenario)])
+        .highwater("audit orders.json --faults kill --skip transactions");
+    printed.assert(1, &["does not survive 1 fault", "the client manual, which only a sweep has", "by hand"]);
+}
+
+#[test]
 fn options_that_would_have_no_effect_are_refused() {
     let mut idle = orders();
     idle["clients"]["shop"]["producer"]["count"] = 1.into();

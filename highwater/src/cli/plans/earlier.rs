@@ -111,6 +111,12 @@ impl EarlierVersion<'_> {
             ));
         }
 
+        let mut pairs = all.iter().zip(&search.searches.of_first_seed);
+        if pairs.all(|(earlier, own)| earlier.as_ref().is_some_and(|it| it.scenario == own.source.document)) {
+            out::eprintln(
+                "note: the two versions are equal; --set and --mutant change the earlier files too",
+            );
+        }
         for (case, _) in cases.iter().zip(&all).filter(|(_, earlier)| earlier.is_none()) {
             out::eprintln(&format!(
                 "note: {} has no earlier version, and is judged on its own",

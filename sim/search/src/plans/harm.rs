@@ -49,6 +49,11 @@ pub enum Harm {
 }
 
 impl Harm {
+    /// Returns true for what a power loss can do to a single voter.
+    pub fn is_unflushed_metadata(&self) -> bool {
+        matches!(self, Harm::Check(name) if name == Checker::CommittedMetadataNeverLost.name())
+    }
+
     pub fn question(&self) -> Question {
         match self {
             Harm::Loss => Question::Loss,
@@ -77,6 +82,8 @@ impl Harm {
 pub enum Weight {
     /// A guarantee of Kafka is broken, or Highwater itself has failed. Nothing excuses that.
     Bug,
+    /// A step or a final expectation has failed. That ends the run and hides what would follow, so nothing excuses it.
+    Unmet,
     Forbidden,
     Undecided,
     /// No check of a run is about it.
@@ -169,7 +176,7 @@ impl PlanResult {
             damages().any(|it| {
                 it.harm.question() == *question
                     && match it.weight {
-                        Weight::Bug | Weight::Forbidden => true,
+                        Weight::Bug | Weight::Unmet | Weight::Forbidden => true,
                         Weight::Allowed => matches!(it.harm, Harm::Loss | Harm::Duplicate),
                         Weight::Undecided | Weight::Unchecked => false,
                     }
@@ -312,6 +319,7 @@ impl Judge<'_> {
 
         let weight = match problem.kind {
             ProblemKind::End(Verdict::Crash) => Weight::Bug,
+            ProblemKind::End(Verdict::Expectation) if !is_audit => Weight::Unmet,
             _ if !report.verdict.is_failure() => Weight::Undecided,
             _ => Weight::Forbidden,
         };

@@ -139,7 +139,12 @@ impl Probes {
             probes.add_client(document, scenario, format!("to-{topic}"), "producer", body);
         };
 
-        for topic in topics().filter(|topic| !kinds().any(|kind| output_of(kind) == Some(&topic.name))) {
+        let fills = |kind: &ClientKind, topic: &Topic| {
+            let chooses =
+                matches!(kind, ClientKind::Producer { partition: Some(_), .. }) && topic.partitions > 1;
+            output_of(kind) == Some(&topic.name) && !chooses
+        };
+        for topic in topics().filter(|topic| !kinds().any(|kind| fills(kind, topic))) {
             add_producer(&mut probes, &topic.name, topic.partitions as usize);
         }
         if Probe::Transactions.is_on(options)

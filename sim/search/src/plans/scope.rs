@@ -106,6 +106,8 @@ impl PlanSearch {
         let mut all =
             Vec::from_iter((!idle.is_empty()).then(|| format!("{}, to which nobody writes", list(&idle))));
 
+        all.extend(self.source.left_out.iter().map(|part| format!("{part}, which only a sweep has")));
+
         let has_count = |client: &&Client| matches!(client.kind, ClientKind::Producer { count: Some(_), .. });
         let finite =
             Vec::from_iter(scenario.clients.iter().filter(has_count).map(|client| client.name.clone()));

@@ -22,6 +22,8 @@ pub struct Source {
     pub scenario: Scenario,
     pub document: Value,
     pub default_topic: Option<DefaultTopic>,
+    /// The clients and invariants of the file that an audit cannot use.
+    pub left_out: Vec<String>,
     /// False if the steps are those of an audit, and so have no lines in the user's file.
     pub has_own_steps: bool,
     /// The position of each topic in `scenario`.
@@ -43,16 +45,33 @@ impl Source {
         let mut document = document.expect("the scenario has been built from its file");
         remove(&mut document, "swarm");
 
+        let mut left_out = Vec::new();
         if options.is_audit() {
+            let parts = |scenario: &Scenario| {
+                let clients = scenario.clients.iter().map(|it| format!("the client {}", it.name));
+                Vec::from_iter(
+                    clients.chain(scenario.invariants.iter().map(|it| account::invariant_title(&it.name, 0))),
+                )
+            };
+            left_out = parts(&scenario);
             scenario = audited(&scenario, &mut document)?;
+            let kept = parts(&scenario);
+            left_out.retain(|part| !kept.contains(part));
         }
         Ok(Source {
+            left_out,
             has_own_steps: !options.is_audit(),
             default_topic: DefaultTopic::of(&scenario, options),
             indexes: scenario.topics.iter().map(|topic| topic.name.clone()).zip(0..).collect(),
             scenario,
             document,
         })
+    }
+
+    /// A secret is known by its place, so the document is searched as a whole.
+    pub fn without_secrets(&self, document: &Value) -> Value {
+        serde_json::from_str(&self.scenario.secrets.hide(&document.to_string()))
+            .expect("valid JSON stays valid")
     }
 
     /// Returns the declared topics, and then the default topic.
@@ -81,7 +100,6 @@ fn audited(scenario: &Scenario, document: &mut Value) -> Result<Scenario, Search
         Some(scope) => json!({ &it.name: scope }),
         None => json!(it.name),
     });
-    let allowed = Vec::from_iter(allowed);
     document
         .as_object_mut()
         .expect("a scenario is an object")
@@ -99,20 +117,23 @@ fn audited(scenario: &Scenario, document: &mut Value) -> Result<Scenario, Search
         clients.retain(|_, client| run_throughout(client));
     }
 
-    // An invariant may name a step, or a client that is gone. Then all of the file's checks describe another run.
-    let mut checked = document.clone();
-    if let Some(written) = checked.get_mut("invariants") {
-        let mut kinds = scenario.invariants.iter().map(|invariant| invariant.kind);
-        list(written).retain(|_| kinds.next() != Some(InvariantKind::Sometimes));
-    }
-    if !allowed.is_empty() {
-        checked["finally"] = json!({ "violations": { "allow": allowed } });
-    }
-    if let Ok(loaded) = load(scenario, &checked) {
-        *document = checked;
-        return Ok(loaded);
-    }
+    // A check may name a step, or a client that is gone.
+    let mut written = document.get("invariants").cloned().unwrap_or_default();
     remove(document, "invariants");
+    let invariants = list(&mut written)
+        .iter()
+        .zip(&scenario.invariants)
+        .filter(|(_, it)| it.kind != InvariantKind::Sometimes);
+    let invariants = invariants.map(|(json, _)| (&["invariants"][..], json.clone()));
+    for (path, check) in
+        invariants.chain(allowed.map(|entry| (&["finally", "violations", "allow"][..], entry)))
+    {
+        let mut checked = document.clone();
+        list(path.iter().fold(&mut checked, |owner, key| &mut owner[key])).push(check);
+        if load(scenario, &checked).is_ok() {
+            *document = checked;
+        }
+    }
     load(scenario, document)
 }
 

@@ -5,14 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use checkers::Checker;
 use scenario::fault::FaultKind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::accepted::FindingId;
 use super::answers::{CaseAnswers, HarmKey, is_part_of};
-use crate::plans::{Harm, PlanSearch, Subject, Weight};
+use crate::plans::{Harm, PlanSearch, Subject, Weight, list};
 
 /// All that a later search needs to know of this one. `--json` has it, so the names of the fields are a stored format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,6 +22,7 @@ pub struct Earlier {
     pub options: String,
     pub complete_faults: Option<u32>,
     pub scenario: Value,
+    has_racks: bool,
     subjects: BTreeSet<Subject>,
     harms: Vec<(Subject, Vec<KnownHarm>)>,
     /// The differences from the real cluster, and its defects.
@@ -54,6 +54,7 @@ impl Earlier {
             options: search.options.identity(),
             complete_faults,
             scenario: source.document.clone(),
+            has_racks: search.single_faults().iter().any(|aim| aim.kind == FaultKind::Rack),
             subjects: answers.subjects.clone(),
             harms: harms.into_iter().map(|(subject, all)| (subject, Vec::from_iter(all))).collect(),
             caveats: caveats.map(FindingId::of_caveat).collect(),
@@ -82,28 +83,36 @@ impl Earlier {
         own.chain(of_cluster).map(|(_, kinds)| kinds)
     }
 
-    /// Returns true if a harm is new. `is_allowed` says whether the scenario allows some harm of a new subject, and
-    /// `document` is that of the search.
-    pub(super) fn is_worse(&self, key: &HarmKey, is_allowed: bool, document: &Value) -> bool {
+    /// Returns true if a harm is new. `may_lose` says whether the scenario allows a new subject to lose messages, and so to
+    /// be down. `document` is that of the search.
+    pub(super) fn is_worse(&self, key: &HarmKey, may_lose: bool, document: &Value) -> bool {
         let harm = &key.damage.harm;
         // Two faults in a row add their outages up, by how much is a matter of chance.
         if matches!(harm, Harm::Outage | Harm::FailedSends) && key.kinds.len() > 1 {
             return false;
         }
         // Whether a power loss finds a single voter before its flush is chance too. Its outage shows what has got worse.
-        if matches!(harm, Harm::Check(name) if name == Checker::CommittedMetadataNeverLost.name()) {
+        if harm.is_unflushed_metadata() {
             return false;
         }
+        // Naming the racks makes nothing worse that the power of one node could do before.
+        let as_before = |kind: &FaultKind| {
+            if *kind == FaultKind::Rack && !self.has_racks { FaultKind::PowerOff } else { *kind }
+        };
+        let mut own = Vec::from_iter(key.kinds.iter().map(as_before));
+        own.sort();
         let had_it =
-            |subject: &Subject| self.kinds_that_did(subject, harm).any(|kinds| is_part_of(kinds, &key.kinds));
+            |subject: &Subject| self.kinds_that_did(subject, harm).any(|kinds| is_part_of(kinds, &own));
 
+        let is_allowed = key.damage.weight == Weight::Allowed;
         if self.has(&key.subject) {
             // A change that allows a harm means to. What was allowed before says nothing about a new way to it.
-            let allowed = |document: &'_ Value| document.pointer("/finally/violations").cloned();
+            let before = entries_on(harm, &self.scenario);
             let is_meant =
-                key.damage.weight == Weight::Allowed && allowed(document) != allowed(&self.scenario);
+                is_allowed && entries_on(harm, document).iter().any(|entry| !before.contains(entry));
             return !is_meant && !had_it(&key.subject);
         }
+        let is_allowed = is_allowed || may_lose && key.damage.weight == Weight::Unchecked;
 
         let is_alike = |subject: &&Subject| discriminant(*subject) == discriminant(&key.subject);
         let mut old = Vec::from_iter(self.subjects.iter().filter(is_alike));
@@ -115,6 +124,13 @@ impl Earlier {
         let best = old.iter().map(fewest).max();
         !is_allowed && !old.iter().any(|subject| Some(fewest(subject)) == best && had_it(subject))
     }
+}
+
+/// Returns the entries of `finally.violations` that name the checker of a harm.
+fn entries_on(harm: &Harm, document: &Value) -> Vec<Value> {
+    let mut allowed = document.pointer("/finally/violations/allow").cloned().unwrap_or_default();
+    let names_it = |entry: &&Value| harm.checker().is_some_and(|checker| entry.to_string().contains(checker));
+    list(&mut allowed).iter().filter(names_it).cloned().collect()
 }
 
 /// Returns true if `harm` is no worse than `known`. An outage that ends by itself is less than one that does not.
@@ -144,6 +160,7 @@ mod tests {
             options: String::new(),
             complete_faults: Some(2),
             scenario: Value::Null,
+            has_racks: true,
             subjects: [Subject::Cluster, topic("sound"), topic("weak")].into(),
             harms: vec![
                 (topic("sound"), vec![(Harm::Stop, vec![Kill, Kill]), (Harm::Outage, vec![Wipe])]),

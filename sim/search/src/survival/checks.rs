@@ -64,6 +64,18 @@ fn of_case(report: &SurvivalReport, case: usize) -> Vec<Check> {
         ));
     }
 
+    if has_plans
+        && !report.is_shard()
+        && report.survival.is_complete()
+        && report.survival.cases[case].most_faults() == 0
+    {
+        all.push(Check::undecided(
+            report.sweep.cases[case].check_name("faults"),
+            1,
+            "the run ends before any fault",
+        ));
+    }
+
     let diagnosis = &own.diagnosis;
     for finding in diagnosis.findings.iter().filter(|finding| !finding.is_open()) {
         all.extend(own.judged(

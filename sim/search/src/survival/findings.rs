@@ -302,9 +302,9 @@ fn caveats(inquiry: &Inquiry<'_>) -> [Vec<Caveat>; 2] {
 fn counted_harms(answers: &CaseAnswers, inquiry: &Inquiry<'_>) -> Result<Vec<CountedHarm>, SearchError> {
     let is_audit = inquiry.search.options.is_audit();
     let minimal = answers.minimal_harms();
-    let allowed = BTreeSet::from_iter(
-        minimal.iter().filter(|(key, _)| key.damage.weight == Weight::Allowed).map(|(key, _)| &key.subject),
-    );
+    let may_lose = |key: &HarmKey| key.damage.weight == Weight::Allowed && key.damage.harm == Harm::Loss;
+    let expendable =
+        BTreeSet::from_iter(minimal.iter().filter(|(key, _)| may_lose(key)).map(|(key, _)| &key.subject));
     let mut earlier_runs = proofs::EarlierRuns::default();
 
     let mut all = Vec::new();
@@ -324,12 +324,15 @@ fn counted_harms(answers: &CaseAnswers, inquiry: &Inquiry<'_>) -> Result<Vec<Cou
 
         let verdict = match (key.damage.weight, inquiry.earlier) {
             (Weight::Bug, _) => Some(failure),
-            (_, Some(earlier)) => {
+            (weight, Some(earlier)) => {
                 let is_worse =
-                    earlier.is_worse(key, allowed.contains(&key.subject), &inquiry.search.source.document);
-                (is_worse && !earlier_runs.show(earlier, key, example, inquiry)?).then_some(failure)
+                    earlier.is_worse(key, expendable.contains(&key.subject), &inquiry.search.source.document);
+                match is_worse && !earlier_runs.show(earlier, key, example, inquiry)? {
+                    true => Some(failure),
+                    false => (weight == Weight::Unmet).then_some(Verdict::Undecided),
+                }
             }
-            (Weight::Forbidden, _) => Some(failure),
+            (Weight::Unmet | Weight::Forbidden, _) => Some(failure),
             (Weight::Undecided, _) => Some(if is_audit { failure } else { Verdict::Undecided }),
             // No usual cluster stays available through two faults.
             (Weight::Unchecked, _) => (is_audit && example.faults() <= 1).then_some(failure),

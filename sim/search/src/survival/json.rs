@@ -149,7 +149,7 @@ pub(super) fn shared_keys(report: &SurvivalReport) -> Map<String, Value> {
         let complete_faults = report.complete_faults().filter(|_| survival.has_subjects);
         let mut earlier =
             Earlier::of(report.sweep.cases[case].key(), &own.search, &survival.cases[case], complete_faults);
-        hide_secrets(&mut earlier.scenario, &own.search.source.scenario.secrets);
+        earlier.scenario = own.search.source.without_secrets(&earlier.scenario);
         // As a text, since it is only for Highwater to read.
         baseline.push(json!(earlier).to_string());
     }
@@ -164,18 +164,6 @@ pub(super) fn shared_keys(report: &SurvivalReport) -> Map<String, Value> {
         (BASELINE_KEY, baseline.into()),
     ];
     Map::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
-}
-
-fn hide_secrets(value: &mut Value, secrets: &scenario::secrets::Secrets) {
-    match value {
-        Value::String(text) => *text = secrets.hide(text).into_owned(),
-        Value::Number(number) if secrets.hide(&number.to_string()) != number.to_string() => {
-            *value = secrets.hide(&number.to_string()).into();
-        }
-        Value::Array(items) => items.iter_mut().for_each(|item| hide_secrets(item, secrets)),
-        Value::Object(entries) => entries.values_mut().for_each(|item| hide_secrets(item, secrets)),
-        _ => {}
-    }
 }
 
 fn named<'a>(case: usize, own: &CaseReport, id: FindingId) -> FindingJson<'a> {

@@ -1,5 +1,6 @@
 //! The runs after a search: they confirm each finding on the whole file, find the change behind it, and try its fix.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -169,7 +170,7 @@ fn merge_invariants(findings: &mut Vec<Finding>) {
 pub(super) struct EarlierRuns {
     searches: BTreeMap<u64, Option<PlanSearch>>,
     /// Equal subjects share their example.
-    known: BTreeMap<HarmKey, bool>,
+    known: BTreeMap<(u64, HarmKey), bool>,
 }
 
 impl EarlierRuns {
@@ -181,28 +182,44 @@ impl EarlierRuns {
         example: &Example,
         inquiry: &Inquiry<'_>,
     ) -> Result<bool, SearchError> {
-        if !earlier.has(&key.subject) || !earlier.has(&example.simulated) || pool::interrupted() {
+        if !earlier.has(&key.subject) || pool::interrupted() {
             return Ok(false);
         }
-        let simulated = HarmKey { subject: example.simulated.clone(), ..key.clone() };
-        if let Some(known) = self.known.get(&simulated) {
-            return Ok(*known);
-        }
-
         let harm = &key.damage.harm;
-        let is_chance = !matches!(harm, Harm::Stop | Harm::NeverWorks) && inquiry.search.can_clone();
-        let mut is_shown = false;
-        for offset in 0..if is_chance { EARLIER_SEEDS } else { 1 } {
-            let seed = example.tried.summary.seed.wrapping_add(offset);
-            let build = || search_of_document(&earlier.scenario, seed, &inquiry.search.options, inquiry);
+        let origin = (inquiry.search_of)(example.tried.summary.seed)?;
+        let is_chance = !matches!(harm, Harm::Stop | Harm::NeverWorks) && origin.can_clone();
+
+        for seed in
+            (0..if is_chance { EARLIER_SEEDS } else { 1 }).map(|offset| origin.seed.wrapping_add(offset))
+        {
+            // An invariant that has only been renamed is no regression.
+            let build = || {
+                let mut checked = earlier.scenario.clone();
+                checked["invariants"] =
+                    origin.source.document.get("invariants").cloned().unwrap_or(Value::Array(Vec::new()));
+                [&checked, &earlier.scenario]
+                    .into_iter()
+                    .find_map(|it| search_of_document(it, seed, &origin.options, inquiry))
+            };
             let Some(search) = self.searches.entry(seed).or_insert_with(build) else { break };
-            is_shown = replay(search, Scale::of_plans(example.faults()), harm, example, inquiry)?.is_some();
+
+            // The topic that is equal to this one now need not have been so before.
+            let subject = search.simulated_for(&key.subject);
+            let plan = (&*origin, &example.tried.entry.plan, &subject);
+            let is_shown = match self.known.entry((seed, HarmKey { subject: subject.clone(), ..key.clone() }))
+            {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(unknown) => {
+                    let replayed = search
+                        .replay(Scale::of_plans(example.faults()), plan, |it| shows(it, &subject, harm))?;
+                    *unknown.insert(replayed.is_some())
+                }
+            };
             if is_shown {
-                break;
+                return Ok(true);
             }
         }
-        self.known.insert(simulated, is_shown);
-        Ok(is_shown)
+        Ok(false)
     }
 }
 
@@ -214,12 +231,14 @@ fn blame_changes(
     inquiry: &Inquiry<'_>,
 ) -> Result<(), SearchError> {
     let source = &inquiry.search.source;
-    let all = differences::between(&earlier.scenario, &source.document);
+    // A new password is never the cause, and must not be printed.
+    let [old, new] = [&earlier.scenario, &source.document].map(|document| source.without_secrets(document));
+    let all = differences::between(&old, &new);
     let mut searches = BTreeMap::new();
 
     for finding in findings.iter_mut().filter(|it| it.is_open()).take(MAX_FINDINGS) {
         let CountedHarm { key, example, .. } = finding.gravest().clone();
-        let is_far = |it: &Difference| match &example.simulated {
+        let is_far = |it: &Difference| match &key.subject {
             Subject::Topic(name) => it.path[0] == "topics" && it.path[1] != *name,
             _ => it.path[0] != "cluster",
         };
@@ -228,18 +247,15 @@ fn blame_changes(
 
         for (index, difference) in suspects.into_iter().take(MAX_DIFFERENCES) {
             let seed = example.tried.summary.seed;
-            let build = || {
-                search_of_document(&difference.undo(&source.document), seed, &inquiry.search.options, inquiry)
-            };
+            let build = || search_of_document(&difference.undo(&new), seed, &inquiry.search.options, inquiry);
             let Some(search) = searches.entry((index, seed)).or_insert_with(build) else { continue };
             // A topic that has become equal to another is not simulated, and so would seem to be unharmed.
-            let simulated = search.simulated_for(&example.simulated);
+            let simulated = search.simulated_for(&key.subject);
             let is_harmed = |result: &PlanResult| shows(result, &simulated, &key.damage.harm);
             let origin = (inquiry.search_of)(seed)?;
             let plan = (&*origin, &example.tried.entry.plan, &simulated);
             if search.replay(Scale::of_plans(example.faults()), plan, is_harmed)?.is_none() {
-                let text = source.scenario.secrets.hide(&difference.to_string()).into_owned();
-                finding.changed.push((text, difference.origin(inquiry.origins)));
+                finding.changed.push((difference.to_string(), difference.origin(inquiry.origins)));
             }
         }
     }

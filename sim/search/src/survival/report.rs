@@ -1,6 +1,7 @@
 //! The sentences of a search, and its summary for the terminal. No sentence claims more than was tried.
 
 use std::fmt::Write;
+use std::ops::Range;
 use std::sync::Arc;
 
 use account::Verdict;
@@ -249,10 +250,12 @@ impl SurvivalReport<'_> {
         for (case, own) in self.survival.cases.iter().enumerate() {
             if self.complete_faults().is_some_and(|complete| own.most_faults() < complete) {
                 let untried = faults(own.most_faults() + 1);
-                lines.push(self.label(
-                    case,
-                    &format!("there is no plan of {untried} with these --faults and --moments"),
-                ));
+                let why = if own.most_faults() == 0 {
+                    ", since the run ends before it"
+                } else {
+                    " with these --faults and --moments"
+                };
+                lines.push(self.label(case, &format!("there is no plan of {untried}{why}")));
             }
             let is_open = |answer: &&Answer| answer.undecided_plans > 0 && self.is_plain(case);
             for answer in own.answers.iter().filter(is_open) {
@@ -284,7 +287,10 @@ impl SurvivalReport<'_> {
         if self.survival.is_complete() {
             let _ = write!(text, " of up to {}", faults(self.survival.max_faults));
         }
-        text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info());
+        let failed = |cases: Range<usize>, _: &SweepTotals| {
+            self.cases[cases].iter().any(|it| it.diagnosis.count() > 0)
+        };
+        text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info(), failed);
         if !self.survival.is_complete() {
             let _ = write!(text, ", {}", self.depth());
         }

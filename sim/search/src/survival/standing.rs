@@ -119,7 +119,7 @@ impl<'a> StandingJudge<'a> {
             None => id_of_effect(key),
         };
         assert!(FINDING_NAMES.contains(&id.name.as_str()), "{} could not be accepted", id.name);
-        if key.damage.weight == Weight::Bug {
+        if key.damage.weight <= Weight::Unmet {
             return (id, Standing::Open);
         }
 

@@ -69,10 +69,10 @@ impl Weakness {
     pub fn explains(&self, key: &HarmKey) -> bool {
         let has = |kind| key.kinds.contains(&kind);
         let harm = &key.damage.harm;
-        let is_outage =
-            harm.question() == Question::Outage || matches!(harm, Harm::NoRecovery | Harm::Check(_));
+        let is_outage = harm.question() == Question::Outage || *harm == Harm::NoRecovery;
         match self {
-            _ if key.damage.weight == Weight::Bug => false,
+            _ if key.damage.weight <= Weight::Unmet => false,
+            Weakness::TooFewBrokers | Weakness::SmallQuorum if harm.is_unflushed_metadata() => true,
             Weakness::EphemeralStorage => has(FaultKind::ReplacePods),
             Weakness::UncleanElections { .. } => key.exemption() == Some(ExemptionKind::UncleanElection),
             _ if has(FaultKind::ReplacePods) => false,

@@ -177,6 +177,12 @@ impl Finding {
         if *subject != gravest.example.simulated {
             sentences.push(format!("This was measured on {}, which is equal", gravest.example.simulated));
         }
+        if gravest.key.damage.weight == Weight::Unmet && gravest.verdict == Verdict::Undecided {
+            sentences.push(
+                "The earlier version fails there too, but that hides what follows. Mend or remove it"
+                    .to_owned(),
+            );
+        }
         if self.examples.first().is_some_and(|example| !example.is_confirmed) {
             sentences
                 .push("The plan does this on the reduced cluster, and did not on the whole file".to_owned());

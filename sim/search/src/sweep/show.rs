@@ -165,7 +165,7 @@ pub fn tally(runs: &str, failed: u64, undecided: u64) -> String {
 /// Returns the text beside the verdict, such as `3 of 100 runs failed, seeds 1..100`.
 pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     let mut text = tally(&counted(totals.runs, "run"), totals.failed(), totals.count(Verdict::Undecided));
-    text += &scenarios_and_unreached(plan, totals, info);
+    text += &scenarios_and_unreached(plan, totals, info, |_, own| own.count(Verdict::Pass) < own.runs);
     if totals.runs < info.planned {
         let _ = write!(text, ", {} not run", thousands(info.planned - totals.runs));
     }
@@ -174,14 +174,18 @@ pub fn result(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
 }
 
 /// Returns the part of a result that counts the scenarios, and the invariants that no run has reached.
-pub(crate) fn scenarios_and_unreached(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
+pub(crate) fn scenarios_and_unreached(
+    plan: &Plan,
+    totals: &SweepTotals,
+    info: &SweepInfo,
+    has_failed: impl Fn(std::ops::Range<usize>, &SweepTotals) -> bool,
+) -> String {
     let mut text = String::new();
     if !plan.members().is_empty() {
         let scenarios = totals.by_scenario(plan);
         let all = counted(scenarios.len() as u64, "scenario");
         let started = scenarios.iter().filter(|(_, totals)| totals.runs > 0).count();
-        let _ = match scenarios.iter().filter(|(_, totals)| totals.count(Verdict::Pass) < totals.runs).count()
-        {
+        let _ = match scenarios.iter().filter(|(cases, totals)| has_failed(cases.clone(), totals)).count() {
             0 if started == scenarios.len() => write!(text, " in {all}"),
             0 => write!(text, " in {started} of {all}"),
             failed => write!(text, " in {failed} of {all}"),

@@ -48,7 +48,7 @@ pub fn settings_of(topic: &Topic) -> String {
 pub fn definition_of(client: &Value, ignores_load: bool) -> String {
     let mut client = client.clone();
     for body in client.as_object_mut().into_iter().flat_map(|kinds| kinds.values_mut()) {
-        let load = if ignores_load { &["rate", "keys", "size"][..] } else { &[] };
+        let load = if ignores_load { &["rate", "keys"][..] } else { &[] };
         NAMING_KEYS.iter().chain(load).for_each(|key| remove(body, key));
         for name in NAMING_SETTINGS {
             body.pointer_mut(&format!("/config/{name}")).map(Value::take);

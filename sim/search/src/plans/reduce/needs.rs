@@ -7,6 +7,12 @@ use scenario::{Client, ClientKind, Condition, Subject, Target};
 use serde_json::Value;
 
 use crate::plans::base::Base;
+use crate::plans::probes::{inputs_of, output_of};
+
+/// A longer retention deletes nothing in any plan.
+const LONGEST_RUN_MS: u64 = 3_600_000;
+/// A reader that is busier than this needs a noticeable time for the backlog of an outage.
+const MAX_UTILIZATION: f64 = 0.25;
 
 /// The words that the steps, checks and ACLs of a file use.
 pub struct NamesInUse(BTreeSet<String>);
@@ -82,15 +88,44 @@ pub fn needs_load(base: &Base) -> bool {
         !client.poison.is_empty() || matches!(client.kind, ClientKind::Producer { count: Some(1..), .. })
     };
 
-    // A disk or a network card that is too small, and a limit on a log's size, matter only under load.
+    // A disk or a network card that is too small, and limits on a log or a backlog, matter only under load.
     let host = &scenario.cluster.host;
-    let is_size = |name: &String| name.ends_with("retention.bytes");
-    let mut configs = scenario.topics.iter().map(|topic| &topic.config).chain([&scenario.cluster.config]);
+    let is_limit = |(name, value): (&String, &String)| match name.as_str() {
+        "retention.ms" | "log.retention.ms" => value.parse().is_ok_and(|ms: u64| ms < LONGEST_RUN_MS),
+        "retention.bytes"
+        | "log.retention.bytes"
+        | "log.retention.minutes"
+        | "buffer.memory"
+        | "max.poll.interval.ms" => true,
+        _ => false,
+    };
+    let configs = scenario.topics.iter().map(|topic| &topic.config).chain([&scenario.cluster.config]);
     base.is_rigid()
         || host.disk.or(host.bandwidth).or(scenario.cluster.network.bandwidth).is_some()
-        || configs.any(|config| config.keys().any(is_size))
+        || configs
+            .chain(scenario.clients.iter().map(|it| &it.config))
+            .any(|config| config.iter().any(is_limit))
+        || scenario.clients.iter().any(|client| utilization(client, &scenario.clients) > MAX_UTILIZATION)
         || scenario.clients.iter().any(names_messages)
         || scenario.conditions().iter().any(|condition| condition.atoms().iter().any(counts_messages))
+}
+
+/// Returns the share of its time in which a reader processes messages.
+fn utilization(client: &Client, all: &[Client]) -> f64 {
+    let (ClientKind::Consumer { processing, .. } | ClientKind::Transactional { processing, .. }) =
+        &client.kind
+    else {
+        return 0.0;
+    };
+    let mut topics = inputs_of(&client.kind);
+    let forwarders = all.iter().filter(|it| output_of(&it.kind).is_some_and(|topic| topics.contains(&topic)));
+    topics.extend(Vec::from_iter(forwarders.flat_map(|it| inputs_of(&it.kind))));
+
+    let rate_of = |writer: &Client| match &writer.kind {
+        ClientKind::Producer { topic, rate, .. } if topics.contains(&topic) => rate * writer.instances as f64,
+        _ => 0.0,
+    };
+    all.iter().map(rate_of).sum::<f64>() * processing.as_secs_f64() / client.instances as f64
 }
 
 /// Returns true if the file treats some node differently from others in the same role.
