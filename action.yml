@@ -4,7 +4,9 @@ branding: { icon: activity, color: blue }
 
 inputs:
   scenario:
-    description: Scenario file or folder of scenarios, relative to the repository's root. For several, put one on each line.
+    description: >-
+      Scenario file or folder of scenarios, relative to the repository's root. For several, put one on each line.
+      Each line gets a sweep and an HTML overview of its own. All lines run, and the first failure gives the exit code.
     default: ""
   command:
     description: >-
@@ -19,6 +21,7 @@ inputs:
   against:
     description: >-
       base fails only for what got worse since the pull request's base, or since the commit before a push. It needs `max-faults`.
+      Use it for pushes only on the main branch: elsewhere, a second push would accept the regression of the first.
       On other events, and for a new scenario, there is nothing to compare with, and every finding fails the step.
     default: ""
   seeds:
@@ -35,18 +38,20 @@ inputs:
     description: true fails a run that loses an acknowledged message, even if the scenario allows the loss
     default: "false"
   args:
-    description: Additional options for `highwater sweep` or `highwater test`
+    description: >-
+      Additional options for `highwater sweep` or `highwater test`, such as --allow-programs for a scenario that starts programs.
+      With --shard or --merge, `scenario` must be one line. With --merge, leave out `budget`.
     default: ""
   wheel:
     description: >-
       Path or URL of a wheel of Highwater. Without it, the action downloads the binary of the release
-      that its ref names, or else builds Highwater with cargo and caches it.
+      that its ref names and verifies its checksum, or else builds Highwater with Rust 1.100 or later and caches it.
     default: ""
   sarif:
     description: Name of the SARIF file
     default: highwater.sarif
   junit:
-    description: Name of the JUnit file
+    description: Name of the JUnit file. If a job uses the action twice, give each use its own `junit`, `sarif` and `pages`.
     default: highwater.xml
   pages:
     description: Folder for the HTML overview, the pages of failed runs and the files of counter-examples
