@@ -239,6 +239,37 @@ fn an_audit_leaves_out_only_the_invariants_that_it_cannot_check() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn brokers_go_on_without_their_only_controller() {
+    let mut scenario = orders();
+    scenario["cluster"]["brokers"] = 3.into();
+    scenario["topics"][0]["replication_factor"] = 3.into();
+    let document = document(&Project::with(&[("orders.json", scenario)]), "", 0);
+    let survived = |row: usize| {
+        (document["survival"][row]["kind"].clone(), document["survival"][row]["outage"]["survives"].clone())
+    };
+    assert_eq!([survived(0), survived(1)], [(json!("topic"), json!(1)), (json!("cluster"), json!(0))]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn lines_without_subjects_are_still_merged() {
+    let project = Project::with(&[]);
+    let stored =
+        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/records/plans-without-subjects");
+    for name in ["one-broker.json", "part-1.jsonl", "part-2.jsonl"] {
+        project.write(name, &std::fs::read_to_string(stored.join(name)).unwrap());
+    }
+    let merged =
+        document_of(&project, "sweep one-broker.json --max-faults 1 --merge part-1.jsonl part-2.jsonl", 3);
+    assert_eq!(
+        (&merged["plans"], &answers(&merged, "loss")[0]["broken_plans"]),
+        (&json!([1, 14]), &json!(4))
+    );
+    project.highwater(of_loss(&merged, "reproduce")).assert(3, &["2 lost"]);
+}
+
+#[test]
 fn options_that_would_have_no_effect_are_refused() {
     let mut idle = orders();
     idle["clients"]["shop"]["producer"]["count"] = 1.into();

@@ -114,14 +114,10 @@ fn run(args: &AuditArgs) -> Result<u8, String> {
         let args = AuditArgs { files: earlier_files(&args.files, path), ..args.clone() };
         sweep_of(&args, &read(&args)?)
     };
+    let imported = input.origins.as_ref();
     plans::search(&Request {
         sweep: &sweep,
-        files: vec![CaseFiles {
-            input: &input.scenario,
-            path: &input.path,
-            imported: input.origins.as_ref(),
-            accepted,
-        }],
+        files: vec![CaseFiles { input: &input.scenario, path: &input.path, imported, accepted }],
         reads: &reads,
         load_earlier: &load_earlier,
         plans: &args.plans,
@@ -180,12 +176,8 @@ fn search_of(sweep: &Plan, options: &SearchOptions) -> Result<PlanSearch, String
 /// Refuses a name in `--skip` that this cluster lacks.
 fn options(args: &AuditArgs, sweep: &Plan) -> Result<SearchOptions, String> {
     let mut options = SearchOptions { skipped: skipped_probes(args), ..args.plans.options(Entrance::Audit) };
-    if args
-        .skip
-        .iter()
-        .flat_map(|list| list.split(','))
-        .all(|name| options.skipped.iter().any(|it| it == name))
-    {
+    let mut words = args.skip.iter().flat_map(|list| list.split(','));
+    if words.all(|name| options.skipped.iter().any(|it| it == name)) {
         return Ok(options);
     }
 
@@ -217,11 +209,8 @@ fn several_quorums(args: &AuditArgs, input: &AuditInput) -> String {
 
 fn skipped_probes(args: &AuditArgs) -> Vec<String> {
     let names = || args.skip.iter().flat_map(|list| list.split(','));
-    Probe::ALL
-        .into_iter()
-        .map(|probe| probe.name().to_owned())
-        .filter(|probe| names().any(|name| name == probe))
-        .collect()
+    let is_skipped = |probe: &&str| names().any(|name| name == *probe);
+    Probe::ALL.into_iter().map(Probe::name).filter(is_skipped).map(str::to_owned).collect()
 }
 
 /// Loads a scenario, or imports a folder or other files.
@@ -311,7 +300,18 @@ fn replay(
         format!("error: {name} hits nothing with this seed\n  = help: try another, with --seed")
     })?;
 
-    let text = search::shrink::write::text(&replayed.document());
+    // The run fails by itself for the gravest harm. On Apache Kafka, only the clients can tell what is down.
+    let damages = replayed
+        .result
+        .impacts
+        .iter()
+        .flat_map(|(subject, it)| it.damages.iter().map(move |it| (it, subject)));
+    let document =
+        match damages.filter(|(it, _)| it.weight != Weight::Allowed && args.kafka.source().is_none()).min() {
+            Some((damage, subject)) => replayed.counter_example(subject, &damage.harm),
+            None => replayed.document(),
+        };
+    let text = search::shrink::write::text(&document);
     if args.print {
         out::plain(&text);
         return Ok(0);
@@ -342,12 +342,8 @@ fn replay(
         result = replayed.result;
     }
 
-    out::styled(&reports::terminal::render_at(
-        args.reports.verbosity.level(),
-        &outcome.report,
-        None,
-        out::width(),
-    ));
+    let verbosity = args.reports.verbosity.level();
+    out::styled(&reports::terminal::render_at(verbosity, &outcome.report, None, out::width()));
     let claims = claims_of(&result);
     out::plain(&String::from_iter(claims.iter().map(|claim| format!("Audit: {claim}\n"))));
 

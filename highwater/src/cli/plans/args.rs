@@ -77,10 +77,8 @@ impl PlanArgs {
     pub fn arguments(&self) -> String {
         let faults = (!self.faults.is_empty()).then(|| format!(" --faults {}", self.faults.join(",")));
         let max_outage = self.max_outage.map(|time| format!(" --max-outage {time}"));
-        [faults, max_outage, self.no_shortcuts.then(|| " --no-shortcuts".to_owned())]
-            .into_iter()
-            .flatten()
-            .collect()
+        let shortcuts = self.no_shortcuts.then(|| " --no-shortcuts".to_owned());
+        [faults, max_outage, shortcuts].into_iter().flatten().collect()
     }
 
     /// Returns a text that differs between sweeps with different plans, or `None` for a sweep without plans.

@@ -63,11 +63,8 @@ fn save(request: &Request<'_>, report: &CaseReport, example: &mut CounterExample
     let path = write_scenario(folder, &name(request.sweep, tried), input, case, &example.text)?;
 
     let options = format!("{}{}", report.search.source.scenario.allow_flag(), request.kafka_arguments);
-    example.reproduce.get_or_insert(format!(
-        "highwater run {} --seed {}{options}",
-        quote_path(&path),
-        tried.summary.seed
-    ));
+    let command = format!("highwater run {} --seed {}{options}", quote_path(&path), tried.summary.seed);
+    example.reproduce.get_or_insert(command);
     example.file = Some(path.display().to_string());
     Ok(())
 }

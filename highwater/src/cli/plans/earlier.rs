@@ -64,11 +64,8 @@ fn stored_cases(request: &Request<'_>, path: &Path, result: &Value) -> Result<Ve
     let (options, depth) = (request.options.identity(), request.plans.depth());
     for case in &cases {
         if case.options != options {
-            return Err(refusal(
-                path,
-                &format!("it is the result of `{}`, and this is `{options}`", case.options),
-                HELP,
-            ));
+            let problem = format!("it is the result of `{}`, and this is `{options}`", case.options);
+            return Err(refusal(path, &problem, HELP));
         }
         if case.complete_faults < Some(depth) {
             let problem = format!("it has not tried all plans of {}", counted(depth.into(), "fault"));
@@ -86,11 +83,8 @@ impl EarlierVersion<'_> {
         if let Some(twice) = keys.iter().find(|key| keys.iter().filter(|other| other == key).count() > 1) {
             let problem =
                 format!("versions are matched by the names of their files, and two have the name {twice}");
-            return Err(refusal(
-                self.path,
-                &problem,
-                "rename one, or compare each folder in a command of its own",
-            ));
+            let help = "rename one, or compare each folder in a command of its own";
+            return Err(refusal(self.path, &problem, help));
         }
 
         let known = match self.content {
@@ -104,11 +98,8 @@ impl EarlierVersion<'_> {
         if all.iter().all(Option::is_none) {
             let help =
                 "compare a file with a file, and a folder with a folder whose files have the same names";
-            return Err(refusal(
-                self.path,
-                &format!("it has no earlier version of {}", cases[0].full_name()),
-                help,
-            ));
+            let problem = format!("it has no earlier version of {}", cases[0].full_name());
+            return Err(refusal(self.path, &problem, help));
         }
 
         let mut pairs = all.iter().zip(&search.searches.of_first_seed);
@@ -118,10 +109,8 @@ impl EarlierVersion<'_> {
             );
         }
         for (case, _) in cases.iter().zip(&all).filter(|(_, earlier)| earlier.is_none()) {
-            out::eprintln(&format!(
-                "note: {} has no earlier version, and is judged on its own",
-                case.full_name()
-            ));
+            let name = case.full_name();
+            out::eprintln(&format!("note: {name} has no earlier version, and is judged on its own"));
         }
         Ok(all)
     }

@@ -188,13 +188,8 @@ impl<'a> Search<'a> {
             );
         }
 
-        let stored = request
-            .plans
-            .against
-            .as_ref()
-            .map(|path| earlier::read(request, path))
-            .transpose()
-            .map_err(refuse)?;
+        let against = request.plans.against.as_ref();
+        let stored = against.map(|path| earlier::read(request, path)).transpose().map_err(refuse)?;
         let searches = Searches::new(sweep, request.options.clone())?;
         let forecast = searches.of_first_seed.iter().fold(Forecast::default(), |forecast, search| {
             forecast.runs_like(search.sample(), search.seed, u64::MAX)

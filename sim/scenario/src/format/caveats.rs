@@ -18,7 +18,7 @@ const CAVEAT: Schema = Schema::Object(&Object {
         opt(
             "name",
             Schema::Text,
-            "The stable name of its kind, by which it can be [accepted](audit.md#accept-a-finding-or-a-difference).",
+            "The stable name of its kind, by which it can be [accepted](audit.md#accept-a-finding).",
         ),
         opt("about", Schema::List(&Schema::Text), "The keys, topics or files that it is about."),
         opt(

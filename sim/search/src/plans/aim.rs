@@ -383,10 +383,8 @@ fn node_variants(kind: FaultKind, node: &NodeDef, scenario: &Scenario) -> Vec<&'
                 [FROM_BROKERS, FROM_CONTROLLERS].map(|it| cut_side(it, &node.name, scenario));
             let from_controllers =
                 (!controllers.is_empty() && controllers != brokers).then_some(FROM_CONTROLLERS);
-            [(!brokers.is_empty()).then_some(FROM_BROKERS), from_controllers, Some("")]
-                .into_iter()
-                .flatten()
-                .collect()
+            let from_brokers = (!brokers.is_empty()).then_some(FROM_BROKERS);
+            [from_brokers, from_controllers, Some("")].into_iter().flatten().collect()
         }
         _ => vec![""],
     }
@@ -394,14 +392,8 @@ fn node_variants(kind: FaultKind, node: &NodeDef, scenario: &Scenario) -> Vec<&'
 
 fn cut_side<'a>(shape: &str, node: &str, scenario: &'a Scenario) -> Vec<&'a String> {
     let has_role = |other: &&NodeDef| if shape == FROM_BROKERS { other.broker } else { other.controller };
-    scenario
-        .cluster
-        .nodes
-        .iter()
-        .filter(has_role)
-        .map(|other| &other.name)
-        .filter(|name| *name != node)
-        .collect()
+    let others = scenario.cluster.nodes.iter().filter(has_role);
+    others.map(|other| &other.name).filter(|name| *name != node).collect()
 }
 
 /// A client dies between its read, its write and its commit, where a kill would otherwise land only by luck.

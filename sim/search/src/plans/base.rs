@@ -176,10 +176,8 @@ impl Base {
             Verb::Expect(expect) => expect.within.iter().chain(&expect.holds_for).map(|time| time.0).sum(),
             _ => 0,
         };
-        let total = PlannedStep::expand(&self.scenario.steps)
-            .iter()
-            .map(time)
-            .fold(longest_plan, u64::saturating_add);
+        let steps = PlannedStep::expand(&self.scenario.steps);
+        let total = steps.iter().map(time).fold(longest_plan, u64::saturating_add);
         let is_short = is_given || total > self.scenario.limit.0;
         if is_short {
             let limit = Duration(self.scenario.recovery_limit.0 + longest_plan);

@@ -271,8 +271,8 @@ impl Judge<'_> {
     }
 
     fn add_ledger(&mut self, report: &RunReport) {
-        let has_problem =
-            |kind: ProblemKind| report.unsettled.problems.iter().any(|problem| problem.kind == kind);
+        let is_undecided =
+            report.unsettled.problems.iter().any(|it| it.kind == ProblemKind::UncheckedMessages);
         for account in &report.ledger.accounts {
             let Some(subject) = self.tree.subjects.of_topic(&account.topic) else { continue };
             let balance = &account.balance;
@@ -283,11 +283,8 @@ impl Judge<'_> {
                 let is_forbidden = self.tree.base().scenario.finally.fail_on_loss;
                 let mut losses = impact.damages.iter_mut().filter(|it| it.harm == Harm::Loss).peekable();
                 if losses.peek().is_none() {
-                    self.add(
-                        subject.clone(),
-                        Harm::Loss,
-                        if is_forbidden { Weight::Forbidden } else { Weight::Allowed },
-                    );
+                    let weight = if is_forbidden { Weight::Forbidden } else { Weight::Allowed };
+                    self.add(subject.clone(), Harm::Loss, weight);
                 } else if is_forbidden {
                     losses.for_each(|loss| loss.weight = loss.weight.min(Weight::Forbidden));
                 }
@@ -295,11 +292,7 @@ impl Judge<'_> {
 
             if let Some((why, count)) = balance.unchecked.iter().find(|(why, _)| **why != Unchecked::NotRead)
             {
-                let weight = if has_problem(ProblemKind::UncheckedMessages) {
-                    Weight::Undecided
-                } else {
-                    Weight::Allowed
-                };
+                let weight = if is_undecided { Weight::Undecided } else { Weight::Allowed };
                 let text = format!("{count} messages were not checked, because {}", why.reason());
                 self.add(subject, Harm::NoRecovery, weight).failure.get_or_insert(text);
             }
@@ -385,7 +378,7 @@ impl Judge<'_> {
                 impact.damages.push(Damage { harm, weight: Weight::Unchecked, exemption: None });
             }
 
-            let outage = longest.get(subject).filter(|it| it.is_explained() && !impact.damages.is_empty());
+            let outage = longest.get(subject).filter(|it| it.is_explained());
             impact.cause = outage.map(|outage| account::outage::because(outage.causes()));
         }
     }
@@ -416,7 +409,7 @@ impl Judge<'_> {
                 return;
             }
         } else if has_lost_metadata && has_lost_disk && scenario.cluster.controllers().len() == 1 {
-            "that disk had the only metadata log, with all topics, settings and ACLs".to_owned()
+            "The lost disk had the only metadata log, with all topics, settings and ACLs".to_owned()
         } else {
             return;
         };
@@ -424,12 +417,9 @@ impl Judge<'_> {
         let damages = || self.impacts.values().flat_map(|impact| &impact.damages);
         let weight = damages().map(|it| it.weight).min().unwrap_or(Weight::Unchecked);
         let is_allowed_loss = damages().any(|it| it.harm == Harm::Loss) && weight > Weight::Undecided;
+        let weight = if is_allowed_loss { Weight::Allowed } else { weight.min(Weight::Unchecked) };
         self.impacts.clear();
-        let impact = self.add(
-            Subject::Cluster,
-            Harm::Loss,
-            if is_allowed_loss { Weight::Allowed } else { weight.min(Weight::Unchecked) },
-        );
+        let impact = self.add(Subject::Cluster, Harm::Loss, weight);
         (impact.lost, impact.failure) = (lost, Some(reason));
     }
 }

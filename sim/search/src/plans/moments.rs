@@ -52,11 +52,8 @@ pub fn appended(scenario: &Scenario, timing: &Timing, number: usize) -> Vec<Mome
     let mut all = Vec::new();
     if !quick.is_empty() || slow.is_empty() {
         let slowest = quick.iter().map(|(_, interval)| interval.0).max().unwrap_or(timing.spreading.0);
-        all.push(window(
-            "",
-            "writes are",
-            vec![hold.clone(), Action::Wait(Duration(last_fetch + slowest)).into()],
-        ));
+        let wait = Action::Wait(Duration(last_fetch + slowest));
+        all.push(window("", "writes are", vec![hold.clone(), wait.into()]));
     }
     for (producer, interval) in slow {
         let sent = Until::Hits { intercept: write.clone(), at_least: 1 };

@@ -32,10 +32,7 @@ impl PlanSearch {
             ("Moments", moments(&options.moments)),
             ("Further moments of a single fault", moments(&of_one)),
             ("Repairs", moments(&options.repairs)),
-            (
-                "Without a target here",
-                faults(&|kind| options.faults.contains(kind) && !possible.contains(kind)),
-            ),
+            ("Without a target here", faults(&|it| options.faults.contains(it) && !possible.contains(it))),
             ("Only with --faults", faults(&|kind| !options.faults.contains(kind))),
         ];
         let mut all = self.sample.base().changes.clone();
@@ -68,10 +65,8 @@ impl PlanSearch {
     /// Returns one sentence on what the plans of up to that many faults leave out or add, if anything.
     pub fn reduced(&self, max_faults: u32) -> Option<String> {
         let partitions = |scenario: &Scenario| {
-            let topics = scenario
-                .topics
-                .iter()
-                .filter(|it| !is_internal(&it.name) && self.source.topic(&it.name).is_some());
+            let is_of_file = |name: &str| !is_internal(name) && self.source.topic(name).is_some();
+            let topics = scenario.topics.iter().filter(|it| is_of_file(&it.name));
             topics.map(|topic| topic.partitions as u64).sum::<u64>()
         };
         let all: u64 =

@@ -54,7 +54,7 @@ impl PlanSearch {
     ) -> Result<PlanSearch, SearchError> {
         let source = Source::of(scenario, seed, options)?;
         let reduction = Reduction::of(&source, seed, options);
-        let sample = reduction.at(Scale::Sample, options)?.expect("every file has a sample");
+        let sample = reduction.at(Scale::Sample, options)?;
         let search = PlanSearch {
             sample: Arc::new(Tree::new(sample, Scale::Sample, seed, options)?),
             source,
@@ -75,15 +75,16 @@ impl PlanSearch {
     }
 
     pub(super) fn tree(&self, scale: Scale) -> Result<Arc<Tree>, SearchError> {
-        let build = || match self.reduction.at(scale, &self.options)? {
-            Some(parts) if parts.0.document != self.sample.base().document => {
-                Tree::new(parts, scale, self.seed, &self.options).map(Arc::new)
+        let build = || {
+            let parts = self.reduction.at(scale, &self.options)?;
+            if parts.0.document == self.sample.base().document {
+                return Ok(self.sample.clone());
             }
-            _ => Ok(self.sample.clone()),
+            Tree::new(parts, scale, self.seed, &self.options).map(Arc::new)
         };
         match scale {
-            Scale::Sample => Ok(self.sample.clone()),
-            Scale::Core => self.core.get_or_init(build).clone(),
+            Scale::Core if self.reduction.has_core => self.core.get_or_init(build).clone(),
+            Scale::Core | Scale::Sample => Ok(self.sample.clone()),
             Scale::Whole => self.whole.get_or_init(build).clone(),
         }
     }
@@ -192,13 +193,11 @@ impl PlanSearch {
         shows_it: impl Fn(&PlanResult) -> bool,
     ) -> Result<Option<Replayed>, SearchError> {
         let found_in = origin.tree(Scale::of_plans(plan.faults))?;
-        for renaming in
-            self.renamings((&found_in, !Arc::ptr_eq(&found_in, &origin.sample)), &*self.tree(scale)?, subject)
-        {
-            if let Some(replayed) =
-                self.follow(&plan.trail, scale, &renaming)?.filter(|it| shows_it(&it.result))
-            {
-                return Ok(Some(replayed));
+        let is_of_core = !Arc::ptr_eq(&found_in, &origin.sample);
+        for renaming in self.renamings((&found_in, is_of_core), &*self.tree(scale)?, subject) {
+            let replayed = self.follow(&plan.trail, scale, &renaming)?;
+            if replayed.as_ref().is_some_and(|it| shows_it(&it.result)) {
+                return Ok(replayed);
             }
         }
         Ok(None)
@@ -220,12 +219,8 @@ impl PlanSearch {
     /// a core has moved partitions to other brokers.
     fn renamings(&self, (from, is_of_core): (&Tree, bool), to: &Tree, subject: &Subject) -> Vec<Renaming> {
         let [old, new] = [from, to].map(|tree| &tree.base().scenario);
-        let needs = from
-            .subjects
-            .needs
-            .get(subject)
-            .into_iter()
-            .flat_map(|needs| needs.own.iter().chain(&needs.others));
+        let needs = from.subjects.needs.get(subject).into_iter();
+        let needs = needs.flat_map(|needs| needs.own.iter().chain(&needs.others));
         let mut all = Vec::new();
         for name in needs.filter(|_| is_of_core && old.topics != new.topics) {
             for (index, pairs) in self.reduction.counterparts(&from.replicas_of(name), &to.replicas_of(name))
@@ -277,12 +272,12 @@ impl Tree {
 fn renaming(old: &Cluster, new: &Cluster, pairs: Vec<(i32, i32)>, partition: (String, i32)) -> Renaming {
     let mut renaming = Renaming { partition: Some(partition), ..Renaming::default() };
     for (from, to) in pairs {
-        let node = |cluster: &'_ Cluster, id: i32| cluster.nodes.iter().find(|node| node.id == id).cloned();
-        let Some((from, to)) = node(old, from).zip(node(new, to)) else { continue };
-        if let Some((from, to)) = old.zone_of(&from).zip(new.zone_of(&to)) {
+        let [from, to] = [(old, from), (new, to)].map(|(it, id)| it.nodes.iter().find(|node| node.id == id));
+        let Some((from, to)) = from.zip(to) else { continue };
+        if let Some((from, to)) = old.zone_of(from).zip(new.zone_of(to)) {
             renaming.names.insert(from.to_owned(), to.to_owned());
         }
-        renaming.names.insert(from.name, to.name);
+        renaming.names.insert(from.name.clone(), to.name.clone());
     }
     renaming
 }

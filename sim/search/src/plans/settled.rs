@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 
 use broker_core::event::PartitionState;
+use broker_core::metadata::TopicIdPartition;
 use history::wait::RunView;
 use scenario::fault::Until;
 use sim::runner::environment::view::SimView;
 use sim::runner::steps::evaluate::View;
-use world::ProcState;
+use world::{NodeView, ProcState};
 
 use super::snapshot::PartitionKey;
 use super::subjects::{Subject, Subjects};
@@ -103,6 +104,10 @@ impl<'a> Reach<'a> {
     pub fn stops(&self, subjects: &Subjects) -> BTreeMap<Subject, Stop> {
         let of_subject = |(subject, needs): (&Subject, &super::subjects::Needs)| {
             let stop = match subject {
+                Subject::Cluster if self.uninformed_broker().is_some() => Some(Stop {
+                    text: "no broker reaches the controller, so no partition gets a new leader".to_owned(),
+                    unmet: None,
+                }),
                 Subject::Cluster => self.active_controller().is_none().then(|| Stop {
                     text: "the quorum has no leader, so no partition gets a new one".to_owned(),
                     unmet: Some(Until::ActiveController),
@@ -125,7 +130,23 @@ impl<'a> Reach<'a> {
     fn stop_of_topic(&self, topic: &String, subjects: &Subjects) -> Option<Stop> {
         let all = (topic.clone(), 0)..=(topic.clone(), i32::MAX);
         let mut partitions = self.view.runner.observer.cluster.partitions.range(all);
-        partitions.find_map(|(key, state)| self.stop_of_partition(key, state, subjects.min_isr[topic]))
+        let image = self.uninformed_broker().map(|broker| broker.image());
+        partitions.find_map(|(key, state)| {
+            let id = |topic_id| TopicIdPartition { topic_id, partition: key.1 };
+            let known = image.and_then(|image| image.partition(id(image.topics.id_of(topic)?)));
+            let known =
+                known.map(|it| PartitionState { leader: it.leader, isr: it.isr.to_vec(), ..state.clone() });
+            self.stop_of_partition(key, known.as_ref().unwrap_or(state), subjects.min_isr[topic])
+        })
+    }
+
+    /// Returns a running broker, if the active controller reaches none. It fences them all, but they go on as they were.
+    fn uninformed_broker(&self) -> Option<&'a dyn NodeView> {
+        let (active, world) = (self.active_controller()?, self.view.world);
+        let nodes = self.view.runner.scenario.cluster.nodes.iter();
+        let mut brokers = nodes.filter(|node| node.broker && self.hosts.contains_key(&node.id));
+        let first = brokers.next().filter(|it| !self.talks(it.id, active))?;
+        brokers.all(|it| !self.talks(it.id, active)).then(|| world.node_view(world.proc(&first.name)?))?
     }
 
     fn stop_of_partition(&self, key: &PartitionKey, state: &PartitionState, min_isr: usize) -> Option<Stop> {
@@ -138,15 +159,14 @@ impl<'a> Reach<'a> {
         if let Some(absent) = state.isr.iter().find(|id| !self.talks(**id, state.leader)) {
             let absent =
                 self.name(if self.hosts.contains_key(&state.leader) { *absent } else { state.leader });
-            return match self.active_controller() {
-                Some(_) => stop(format!("waits for {absent}"), None),
-                None => stop(
-                    format!("waits for {absent}, and no controller is active"),
-                    Some(Until::ActiveController),
-                ),
-            };
+            if self.active_controller().is_some() {
+                return stop(format!("waits for {absent}"), None);
+            }
+            let text = format!("waits for {absent}, and no controller is active");
+            return stop(text, Some(Until::ActiveController));
         }
-        if state.isr.len() == state.replicas.len() {
+        let (in_sync, replicas) = (state.isr.len(), state.replicas.len());
+        if in_sync == replicas {
             return None;
         }
 
@@ -155,14 +175,9 @@ impl<'a> Reach<'a> {
         let leader = world.proc(self.name(state.leader)).and_then(|proc| world.node_view(proc));
         let own = leader.and_then(|node| node.image().configs.topic_value(&key.0, MIN_ISR)?.parse().ok());
         let min_isr = own.unwrap_or(min_isr);
-        let size = min_isr.min(state.replicas.len());
-        let text = format!(
-            "has {} of {} replicas in sync, and {MIN_ISR} is {min_isr}",
-            state.isr.len(),
-            state.replicas.len()
-        );
-        stop(text, Some(Until::IsrAtLeast { partition: partition(), size }))
-            .filter(|_| state.isr.len() < size)
+        let size = min_isr.min(replicas);
+        let text = format!("has {in_sync} of {replicas} replicas in sync, and {MIN_ISR} is {min_isr}");
+        stop(text, Some(Until::IsrAtLeast { partition: partition(), size })).filter(|_| in_sync < size)
     }
 }
 

@@ -61,10 +61,8 @@ impl Snapshot {
         };
         let busiest = |client: &scenario::Client| {
             let handled = |name: &String| runner.observer.stats(name).map_or(0, |it| it.sent + it.received);
-            Some((
-                client.name.clone(),
-                client.processes().into_iter().rev().filter(runs).max_by_key(handled)?,
-            ))
+            let process = client.processes().into_iter().rev().filter(runs).max_by_key(handled)?;
+            Some((client.name.clone(), process))
         };
 
         let nodes = runner.scenario.cluster.nodes.iter().map(|node| node.name.clone());

@@ -12,7 +12,7 @@ use super::base::Base;
 use super::branch::Branch;
 use super::options::SearchOptions;
 use super::probes::{Probes, output_of};
-use super::reduce::{definition_of, settings_of};
+use super::reduce::{definition_of, numbers, settings_of};
 use super::settings::is_internal;
 use super::snapshot::{Partition, PartitionKey, Snapshot};
 
@@ -154,29 +154,20 @@ impl Targets<'_> {
     fn classes(&self) -> BTreeMap<&str, usize> {
         let cluster = &self.scenario.cluster;
         let nodes = &cluster.nodes;
-        let alone = number(nodes.iter().map(|node| {
+        let alone = numbers(nodes.iter().map(|node| {
             let hit_by: Vec<bool> = self.branch.aims().map(|it| it.nodes.contains(&node.name)).collect();
             let roles = [node.broker, node.controller, node.voter, self.is_active(node)];
             let config: Vec<_> = node.config.iter().filter(|(key, _)| *key != "broker.rack").collect();
-            (
-                roles,
-                hit_by,
-                config,
-                (node.restart, node.is_ephemeral),
-                self.state.running.contains(&node.name),
-            )
+            let runs = self.state.running.contains(&node.name);
+            (roles, hit_by, config, node.restart, node.is_ephemeral, runs)
         }));
 
         let mut replicas = vec![BTreeSet::new(); nodes.len()];
         for (key, partition) in self.state.partitions.iter().filter(|(key, _)| self.traffic.matters(key)) {
             let named = singles_out_partition(self.scenario, key).then_some(key.1);
-            let kind = (
-                &key.0,
-                named,
-                partition.log_end() > 0,
-                partition.has_uncopied_write(),
-                self.traffic.is_busy(key),
-            );
+            let has_records = partition.log_end() > 0;
+            let kind =
+                (&key.0, named, has_records, partition.has_uncopied_write(), self.traffic.is_busy(key));
 
             let holders =
                 (0..nodes.len()).filter(|index| partition.state.replicas.contains(&nodes[*index].id));
@@ -190,7 +181,7 @@ impl Targets<'_> {
             }
         }
 
-        let classes = number(alone.iter().zip(replicas));
+        let classes = numbers(alone.iter().zip(replicas));
         nodes.iter().map(|node| node.name.as_str()).zip(classes).collect()
     }
 }
@@ -228,12 +219,6 @@ fn singles_out_partition(scenario: &Scenario, (topic, index): &PartitionKey) -> 
 fn role(partition: &Partition, node: &NodeDef) -> [bool; 3] {
     let state = &partition.state;
     [state.leader == node.id, state.isr.contains(&node.id), state.elr.contains(&node.id)]
-}
-
-/// Replaces each value by the position of the first equal one.
-fn number<T: Ord>(values: impl Iterator<Item = T>) -> Vec<usize> {
-    let mut first = BTreeMap::new();
-    values.enumerate().map(|(position, value)| *first.entry(value).or_insert(position)).collect()
 }
 
 fn sorted<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {

@@ -53,10 +53,8 @@ impl Tree {
             let wanted = Aim { target, ..wanted.clone() };
             let options = SearchOptions { faults: vec![wanted.kind], ..self.options.clone() };
             let all = self.targets(&branch, &state).faults(&options);
-            let found = all
-                .iter()
-                .find(|aim| aim.is_like(&wanted))
-                .or_else(|| all.iter().find(|aim| aim.name() == wanted.name()));
+            let alike = all.iter().find(|aim| aim.is_like(&wanted));
+            let found = alike.or_else(|| all.iter().find(|aim| aim.name() == wanted.name()));
             let Some(aim) = found else { return Ok(None) };
 
             branch = branch.with_fault(aim.clone(), &state, self.base());

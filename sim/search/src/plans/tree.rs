@@ -65,17 +65,11 @@ impl Tree {
             traffic.focus = Some(traffic.partitions.iter().filter(is_first).cloned().collect());
         }
 
-        let mut known = BTreeMap::new();
-        let profiles = executor.base.scenario.cluster.nodes.iter().map(|node| {
+        let nodes = &executor.base.scenario.cluster.nodes;
+        let profiles = reduce::numbers(nodes.iter().map(|node| {
             let config = Vec::from_iter(node.config.iter().filter(|(key, _)| *key != "broker.rack"));
-            (
-                node.name.clone(),
-                reduce::number(
-                    &mut known,
-                    ([node.broker, node.controller, node.voter], config, node.restart),
-                ),
-            )
-        });
+            ([node.broker, node.controller, node.voter], config, node.restart)
+        }));
         Ok(Tree {
             options: options.clone(),
             root,
@@ -85,7 +79,7 @@ impl Tree {
             broken,
             idle,
             uses_symmetry: options.shortcuts && !reduce::singles_out_nodes(&executor.base),
-            profiles: profiles.collect(),
+            profiles: nodes.iter().map(|node| node.name.clone()).zip(profiles).collect(),
             recovery,
             executor,
         })
@@ -107,15 +101,8 @@ impl Tree {
     }
 
     pub fn targets<'a>(&'a self, branch: &'a Branch, state: &'a Snapshot) -> Targets<'a> {
-        let base = self.base();
-        Targets {
-            base,
-            scenario: &base.scenario,
-            probes: &self.subjects.probes,
-            traffic: &self.traffic,
-            branch,
-            state,
-        }
+        let (base, probes) = (self.base(), &self.subjects.probes);
+        Targets { base, scenario: &base.scenario, probes, traffic: &self.traffic, branch, state }
     }
 
     fn looks_into_runs(&self) -> bool {
@@ -383,10 +370,8 @@ impl Tree {
         if branch.faults.len() > 1 && branch.aims().any(hides_controllers) && !self.base().has_own_faults() {
             let nodes = Vec::from_iter(branch.aims().flat_map(|aim| aim.nodes.clone()));
             let has_halted = |view: &SimView<'_>| {
-                nodes
-                    .iter()
-                    .filter_map(|node| view.world.proc(node))
-                    .any(|it| view.world.state(it) == world::ProcState::Halted)
+                let mut procs = nodes.iter().filter_map(|node| view.world.proc(node));
+                procs.any(|it| view.world.state(it) == world::ProcState::Halted)
             };
             if self.executor.advance(&mut branch)?.is_some_and(|run| run.inspect(has_halted)) {
                 branch = branch.then([Action::Start("brokers".into())]);
@@ -411,8 +396,7 @@ impl Tree {
             moments = vec![self.settle(&mut branch)?];
         }
         for mut moment in moments {
-            let repaired = possible_repairs(&moment).len();
-            if repaired == 0
+            if possible_repairs(&moment).is_empty()
                 || branch.faults.len() > 1 && !self.is_new(&mut moment, Future::OnlyRepairs, visited)?
             {
                 continue;

@@ -40,10 +40,8 @@ impl Earlier {
     ) -> Earlier {
         let mut harms: BTreeMap<Subject, BTreeSet<KnownHarm>> = BTreeMap::new();
         for (key, _) in answers.minimal_harms() {
-            harms
-                .entry(key.subject.clone())
-                .or_default()
-                .insert((key.damage.harm.clone(), key.kinds.clone()));
+            let own = harms.entry(key.subject.clone()).or_default();
+            own.insert((key.damage.harm.clone(), key.kinds.clone()));
         }
 
         let source = &search.source;

@@ -300,12 +300,14 @@ impl Answer {
     /// Returns the most faults up to which the question has held in every plan, if all plans of up to `complete_faults`
     /// have been tried. An undecided plan has not shown that it holds.
     pub fn survives(&self, complete_faults: Option<u32>) -> Option<u32> {
-        let complete_faults = complete_faults?;
-        match self.fails_with.into_iter().chain(self.undecided_with).min() {
-            Some(faults) => Some(faults.checked_sub(1)?.min(complete_faults)),
-            None => Some(complete_faults),
-        }
+        most_survived(complete_faults, self.fails_with.into_iter().chain(self.undecided_with).min())
     }
+}
+
+/// Returns the most faults that are survived, if all plans of up to `depth` were tried and none below `limit` has failed.
+pub(super) fn most_survived(depth: Option<u32>, limit: Option<u32>) -> Option<u32> {
+    let Some(limit) = limit else { return depth };
+    Some(limit.checked_sub(1)?.min(depth?))
 }
 
 #[cfg(test)]

@@ -1,47 +1,17 @@
 //! The document of `audit --json`. The names of its fields are a public interface.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use account::Verdict;
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::accepted::EntryUsage;
 use super::findings::{CountedHarm, Finding};
-use super::json::{self, ImpactJson, RemedyJson};
+use super::json;
 use super::qualifications::PRESUMPTION;
 use super::report::SurvivalReport;
 use super::standing::{JudgedCaveat, Standing};
 use crate::plans::{Aim, FaultPlan, Impact, Subject};
-
-#[derive(Serialize)]
-struct DifferenceJson<'a> {
-    text: &'a str,
-    file: Option<&'a str>,
-    line: Option<usize>,
-    name: &'a str,
-    about: &'a BTreeSet<String>,
-    unread: bool,
-    render: Option<&'a str>,
-    accepted: bool,
-    entry: Option<Value>,
-}
-
-#[derive(Serialize)]
-struct SubjectJson<'a> {
-    kind: &'static str,
-    name: Option<&'a str>,
-    passed: bool,
-    text: String,
-    fault: String,
-    seed: u64,
-    simulated_as: Option<&'a str>,
-    impact: ImpactJson<'a>,
-    longest_outage_seconds: f64,
-    failing_faults: Vec<&'a str>,
-    remedy: Option<RemedyJson<'a>>,
-    reproduce: Option<String>,
-}
 
 impl SurvivalReport<'_> {
     /// An audit has one case.
@@ -50,16 +20,16 @@ impl SurvivalReport<'_> {
         let search = &own.search;
         let difference = |JudgedCaveat { caveat, id, standing }: &'_ JudgedCaveat| {
             let is_open = *standing == Standing::Open;
-            json!(DifferenceJson {
-                text: &caveat.text,
-                file: caveat.file.as_deref(),
-                line: caveat.line,
-                name: &id.name,
-                about: &id.about,
-                unread: caveat.is_unread,
-                render: caveat.render.as_deref(),
-                accepted: !is_open,
-                entry: is_open.then(|| json::entry(own, id)),
+            json!({
+                "text": caveat.text,
+                "file": caveat.file,
+                "line": caveat.line,
+                "name": id.name,
+                "about": id.about,
+                "unread": caveat.is_unread,
+                "render": caveat.render,
+                "accepted": !is_open,
+                "entry": is_open.then(|| json::entry(own, id)),
             })
         };
         let entries = own.entries(self.survival.is_complete()).into_iter().map(|(entry, usage)| {
@@ -75,6 +45,8 @@ impl SurvivalReport<'_> {
             .into_iter()
             .map(|it| json!({ "subjects": it.subjects, "differences": it.differences }));
 
+        // How many plans a search has is known only at its end, but each fault has at least one.
+        let single_runs = self.sweep.seeds.count().saturating_mul(search.single_faults().len() as u64 + 1);
         let mut document = json!({
             "scenario": search.source.scenario.name,
             "verdict": match verdict {
@@ -84,7 +56,7 @@ impl SurvivalReport<'_> {
             "presumes": PRESUMPTION,
             "version": search.source.scenario.cluster.release.to_string(),
             "runs": self.totals.runs,
-            "planned": self.info().planned,
+            "planned": if self.survival.is_complete() { self.totals.runs } else { self.info().planned.max(single_runs) },
             "topics": search.source.topics().count(),
             "simulated_topics": search.sample().topics.iter().filter(|it| search.source.topic(&it.name).is_some()).count(),
             "max_outage_seconds": search.options.max_outage.as_secs_f64(),
@@ -122,30 +94,29 @@ impl SurvivalReport<'_> {
             let names = example.iter().flat_map(|it| it.tried.entry.plan.aims()).map(Aim::name);
             let simulated = example.map(|it| &it.simulated).filter(|simulated| *simulated != subject);
 
+            let text = match worst(subject) {
+                Some((harm, _)) => harm.claim(false),
+                None => format!("{subject} loses nothing, and waits at most {longest_outage_seconds:.1} s"),
+            };
+            let reproduce = match example {
+                Some(example) => own.replay_command(example).or_else(|| own.plan_of(worst(subject)?.1).1),
+                None => Some(format!("{} --replay {}", own.commands.own, FaultPlan::NO_FAULT)),
+            };
+            let failing_faults = single.iter().flat_map(|it| &it.harmful).map(|(_, name)| name);
             let (kind, name) = json::kind_and_name(subject);
-            json!(SubjectJson {
-                kind,
-                name,
-                passed: worst(subject).is_none(),
-                text: worst(subject).map_or_else(
-                    || format!("{subject} loses nothing, and waits at most {longest_outage_seconds:.1} s"),
-                    |(harm, _)| harm.claim(false),
-                ),
-                fault: names.reduce(|all, next| all + "," + &next).unwrap_or(FaultPlan::NO_FAULT.to_owned()),
-                seed: example.map_or(own.search.seed, |it| it.tried.summary.seed),
-                simulated_as: simulated.and_then(|equal| json::kind_and_name(equal).1),
-                impact: json::impact(example.map_or(&unharmed, |it| it.impact())),
-                longest_outage_seconds,
-                failing_faults: single
-                    .iter()
-                    .flat_map(|it| &it.harmful)
-                    .map(|(_, name)| name.as_str())
-                    .collect(),
-                remedy: worst(subject).and_then(|(_, finding)| json::remedy(finding)),
-                reproduce: match example {
-                    Some(example) => own.replay_command(example).or_else(|| own.plan_of(worst(subject)?.1).1),
-                    None => Some(format!("{} --replay {}", own.commands.own, FaultPlan::NO_FAULT)),
-                },
+            json!({
+                "kind": kind,
+                "name": name,
+                "passed": worst(subject).is_none(),
+                "text": text,
+                "fault": names.reduce(|all, next| all + "," + &next).unwrap_or(FaultPlan::NO_FAULT.to_owned()),
+                "seed": example.map_or(own.search.seed, |it| it.tried.summary.seed),
+                "simulated_as": simulated.and_then(|equal| json::kind_and_name(equal).1),
+                "impact": json::impact(example.map_or(&unharmed, |it| it.impact())),
+                "longest_outage_seconds": longest_outage_seconds,
+                "failing_faults": Vec::from_iter(failing_faults),
+                "remedy": worst(subject).and_then(|(_, finding)| json::remedy(finding)),
+                "reproduce": reproduce,
             })
         };
         subjects.into_iter().map(of_subject).collect()

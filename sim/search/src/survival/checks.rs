@@ -32,11 +32,10 @@ pub fn suites(report: &SurvivalReport) -> Vec<Suite> {
     for (suite, indexes) in suites.iter_mut().zip(report.sweep.cases_by_scenario()) {
         let mut lines = vec![format!("{}: {}", verdict.word(), report.result(verdict))];
         for case in indexes {
-            let answers = report.survival.cases[case].answers.iter();
-            lines
-                .extend(answers.map(|it| {
-                    report.label(case, &format!("{}: {}", it.question, report.sentence(case, it)))
-                }));
+            for answer in &report.survival.cases[case].answers {
+                let sentence = report.sentence(case, answer);
+                lines.push(report.label(case, &format!("{}: {sentence}", answer.question)));
+            }
         }
         suite.summary = Some([lines, report.limits(), report.qualifications()].concat().join("\n"));
     }
@@ -57,11 +56,8 @@ fn of_case(report: &SurvivalReport, case: usize) -> Vec<Check> {
     let has_plans = report.survival.cases[case].total_plans() > 0;
     if has_plans && report.is_plain(case) && of_runs.severity() > Verdict::of_checks(&all).severity() {
         let remark = Remark::new(of_runs.name(), format!("a plan has ended with {}", of_runs.label()));
-        all.push(Check::new(
-            report.sweep.cases[case].check_name("the verdicts of all plans"),
-            of_runs,
-            vec![remark],
-        ));
+        let name = report.sweep.cases[case].check_name("the verdicts of all plans");
+        all.push(Check::new(name, of_runs, vec![remark]));
     }
 
     if has_plans
@@ -78,13 +74,8 @@ fn of_case(report: &SurvivalReport, case: usize) -> Vec<Check> {
 
     let diagnosis = &own.diagnosis;
     for finding in diagnosis.findings.iter().filter(|finding| !finding.is_open()) {
-        all.extend(own.judged(
-            "",
-            remark(report, case, finding),
-            &finding.id,
-            &finding.standing,
-            finding.verdict(),
-        ));
+        let remark = remark(report, case, finding);
+        all.extend(own.judged("", remark, &finding.id, &finding.standing, finding.verdict()));
     }
     for JudgedCaveat { caveat, id, standing } in &diagnosis.defects {
         all.extend(own.judged("", of_caveat(caveat, AUDIT_FINDING), id, standing, Verdict::Expectation));
@@ -121,11 +112,8 @@ fn of_question(report: &SurvivalReport, case: usize, question: &Question) -> Che
     );
     if !failing.is_empty() {
         let remark = |finding: &&Finding| own.with_entry(remark(report, case, finding), &finding.id);
-        return Check::new(
-            name,
-            Verdict::of(failing.iter().map(|it| it.verdict())),
-            failing.iter().map(remark).collect(),
-        );
+        let verdict = Verdict::of(failing.iter().map(|it| it.verdict()));
+        return Check::new(name, verdict, failing.iter().map(remark).collect());
     }
 
     let answer = answers.answers.iter().find(|answer| answer.question == *question);
@@ -135,11 +123,8 @@ fn of_question(report: &SurvivalReport, case: usize, question: &Question) -> Che
             if answer.fails_with.is_none() && answer.undecided_plans > 0 && report.is_plain(case) =>
         {
             let question = report.label(case, &question.to_string());
-            Check::undecided(
-                name,
-                1,
-                format!("{question}: undecided in {}", counted(answer.undecided_plans, "plan")),
-            )
+            let plans = counted(answer.undecided_plans, "plan");
+            Check::undecided(name, 1, format!("{question}: undecided in {plans}"))
         }
         (_, Some(finding)) if finding.verdict() == Verdict::Pass => {
             Check::excused(name, format!("{}, which the scenario allows", finding.gravest().claim(false)))
@@ -157,16 +142,14 @@ fn remark(report: &SurvivalReport, case: usize, finding: &Finding) -> Remark {
     let (block, file) = own.block(finding);
     let (plan, reproduce) = own.plan_of(finding);
     let message = finding.name();
+    let rule = if report.is_audit() { AUDIT_FINDING } else { &block.rule };
     Remark {
         error: matches!(finding.verdict(), Verdict::Crash | Verdict::Nondeterministic),
         file: Some(file),
         line: block.line.unwrap_or(1),
         detail: format!("{}plan: {plan}", checks::detail(&block, &message)),
         reproduce: reproduce.unwrap_or_default(),
-        ..Remark::new(
-            if report.is_audit() { AUDIT_FINDING } else { &block.rule },
-            report.sweep.cases[case].check_name(&message),
-        )
+        ..Remark::new(rule, report.sweep.cases[case].check_name(&message))
     }
 }
 

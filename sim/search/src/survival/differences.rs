@@ -57,16 +57,12 @@ fn add(path: &mut Vec<String>, old: &Value, new: &Value, all: &mut Vec<Differenc
 fn keyed(document: &Value) -> Value {
     let mut document = document.clone();
     let entry = |topic: &mut Value| {
-        let placement = Map::from_iter(
-            PLACEMENT_KEYS.iter().filter_map(|key| Some(((*key).to_owned(), topic.get(key)?.clone()))),
-        );
-        PLACEMENT_KEYS.iter().for_each(|key| remove(topic, key));
-        topic[PLACEMENT] = placement.into();
+        let take = |key: &&str| topic.as_object_mut()?.shift_remove_entry(*key);
+        topic[PLACEMENT] = PLACEMENT_KEYS.iter().filter_map(take).collect();
         (topic["name"].as_str().unwrap_or_default().to_owned(), topic.take())
     };
-    document["topics"] =
-        Map::from_iter(list(&mut document["topics"]).iter_mut().filter(|it| it.is_object()).map(entry))
-            .into();
+    let topics = list(&mut document["topics"]).iter_mut().filter(|it| it.is_object());
+    document["topics"] = topics.map(entry).collect();
     document
 }
 

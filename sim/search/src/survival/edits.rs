@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use scenario::origin::{Item, Origin};
+use serde::Serialize;
 
 /// Finds an item in the audited files.
 pub type Origins<'a> = &'a dyn Fn(&Item) -> Vec<Origin>;
@@ -20,8 +21,8 @@ pub enum NewValue {
     Persistent,
 }
 
-/// One key that gets a new value, on one or more lines of a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// One key that gets a new value, on one or more lines of a file. The names of the fields are those of `--json`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Edit {
     pub file: String,
     /// Empty if the file has no lines, as the address of a running cluster.

@@ -51,7 +51,7 @@ pub struct CountedHarm {
 }
 
 /// The harms that have one cause.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Finding {
     /// The gravest first.
     pub harms: Vec<CountedHarm>,
@@ -112,15 +112,8 @@ impl CountedHarm {
         let is_simulated = *subject == self.example.simulated;
         let subject =
             (matches!(subject, Subject::Group(_) | Subject::Transactions), *subject != Subject::Cluster);
-        (
-            Reverse(self.verdict.severity()),
-            &damage.harm,
-            self.example.faults(),
-            subject,
-            !is_simulated,
-            kinds,
-            self.example.tried.order(),
-        )
+        let gravity = (Reverse(self.verdict.severity()), &damage.harm);
+        (gravity, self.example.faults(), subject, !is_simulated, kinds, self.example.tried.order())
     }
 }
 
@@ -148,20 +141,7 @@ impl Finding {
     }
 
     fn new(harm: CountedHarm, (id, standing): (FindingId, Standing), repair: Option<Repair>) -> Finding {
-        Finding {
-            harms: vec![harm],
-            dependents: Vec::new(),
-            title: None,
-            edits: Vec::new(),
-            remedy: None,
-            risk: None,
-            after: None,
-            changed: Vec::new(),
-            examples: Vec::new(),
-            id,
-            standing,
-            repair,
-        }
+        Finding { harms: vec![harm], id, standing, repair, ..Finding::default() }
     }
 
     /// Makes another finding a part of this one.
@@ -176,8 +156,8 @@ impl Diagnosis {
         let Inquiry { search, origins, .. } = inquiry;
         let source = &search.source;
         let [differences, defects] = caveats(inquiry);
-        let judge = StandingJudge::new(source, &differences, inquiry.accepted, *origins);
         let examiner = Examiner::new(source, *origins, search.options.max_outage);
+        let judge = StandingJudge::new(&examiner, &differences, inquiry.accepted);
         let mut diagnosis = Diagnosis {
             findings: Vec::new(),
             defects: defects.into_iter().map(|defect| judge.of_defect(defect)).collect(),
@@ -199,13 +179,10 @@ impl Diagnosis {
         }
         // A subject comes after those on which it depends.
         for (harm, needs_zones) in unexplained {
-            match diagnosis.finding_behind(harm, search) {
-                Some(finding) => finding.dependents.push(harm.clone()),
-                None => diagnosis.add(Finding::new(
-                    harm.clone(),
-                    judge.of_harm(&harm.key, needs_zones, None),
-                    None,
-                )),
+            if let Some(finding) = diagnosis.finding_behind(harm, search) {
+                finding.dependents.push(harm.clone());
+            } else {
+                diagnosis.add(Finding::new(harm.clone(), judge.of_harm(&harm.key, needs_zones, None), None));
             }
         }
 
@@ -338,11 +315,8 @@ fn counted_harms(answers: &CaseAnswers, inquiry: &Inquiry<'_>) -> Result<Vec<Cou
             (Weight::Unchecked, _) => (is_audit && example.faults() <= 1).then_some(failure),
             (Weight::Allowed, _) => (*harm != Harm::NoRecovery).then_some(Verdict::Pass),
         };
-        all.extend(verdict.map(|verdict| CountedHarm {
-            key: key.clone(),
-            example: example.clone(),
-            verdict,
-        }));
+        let Some(verdict) = verdict else { continue };
+        all.push(CountedHarm { key: key.clone(), example: example.clone(), verdict });
     }
     Ok(all)
 }

@@ -12,8 +12,7 @@ use super::answers::Answer;
 use super::edits::Edit;
 use super::findings::{CounterExample, Finding};
 use super::report::{CaseReport, SurvivalReport};
-use super::table::Survived;
-use crate::plans::{Impact, Question, Subject};
+use crate::plans::{Impact, Question, Subject, remove};
 
 /// The key under which a result has all that `--against` needs of it.
 pub const BASELINE_KEY: &str = "baseline";
@@ -29,49 +28,11 @@ struct FindingJson<'a> {
     line: Option<usize>,
     details: Vec<String>,
     subjects: Vec<String>,
-    changes: Vec<EditJson<'a>>,
+    changes: &'a [Edit],
     changed: Vec<&'a str>,
-    remedy: Option<RemedyJson<'a>>,
+    remedy: Option<Value>,
     risk: Option<&'a str>,
     reproduce: Option<String>,
-}
-
-#[derive(Serialize)]
-struct EditJson<'a> {
-    file: &'a str,
-    lines: &'a [usize],
-    key: &'a str,
-    old: Option<&'a str>,
-    new: &'a str,
-}
-
-#[derive(Serialize)]
-pub(super) struct RemedyJson<'a> {
-    pub change: String,
-    pub passed: bool,
-    impact: ImpactJson<'a>,
-}
-
-#[derive(Serialize)]
-pub(super) struct ImpactJson<'a> {
-    lost: u64,
-    rejected: u64,
-    down_seconds: f64,
-    last_error: &'a Option<String>,
-    failure: &'a Option<String>,
-    unavailable: &'a Option<String>,
-    cause: &'a Option<String>,
-}
-
-#[derive(Serialize)]
-struct SurvivalJson<'a> {
-    case: usize,
-    kind: &'static str,
-    name: Option<&'a str>,
-    loss: Option<Survived>,
-    duplicates: Option<Survived>,
-    other_harm: Option<Survived>,
-    outage: Option<Survived>,
 }
 
 #[derive(Serialize)]
@@ -87,20 +48,7 @@ struct AnswerJson<'a> {
     fails_with: Option<u32>,
     broken_plans: u64,
     undecided_plans: u64,
-    counter_examples: Vec<CounterExampleJson<'a>>,
-}
-
-#[derive(Serialize)]
-struct CounterExampleJson<'a> {
-    seed: u64,
-    plan: u64,
-    faults: u32,
-    description: &'a str,
-    verdict: &'static str,
-    why: &'a str,
-    file: Option<&'a str>,
-    reproduce: Option<&'a str>,
-    page: Option<&'a str>,
+    counter_examples: Vec<Value>,
 }
 
 /// Returns the totals that any sweep has, followed by the answers.
@@ -140,10 +88,13 @@ pub(super) fn shared_keys(report: &SurvivalReport) -> Map<String, Value> {
             let [loss, duplicates, other_harm, outage] = row.cells[..] else {
                 unreachable!("the table has all columns")
             };
-            let subjects = row.subjects.iter().map(|subject| kind_and_name(subject));
-            rows.extend(subjects.map(|(kind, name)| {
-                json!(SurvivalJson { case, kind, name, loss, duplicates, other_harm, outage })
-            }));
+            for subject in &row.subjects {
+                let (kind, name) = kind_and_name(subject);
+                rows.push(json!({
+                    "case": case, "kind": kind, "name": name,
+                    "loss": loss, "duplicates": duplicates, "other_harm": other_harm, "outage": outage,
+                }));
+            }
         }
 
         let complete_faults = report.complete_faults().filter(|_| survival.has_subjects);
@@ -175,13 +126,6 @@ pub(super) fn entry(own: &CaseReport, id: &FindingId) -> Value {
 }
 
 fn finding<'a>(case: usize, own: &CaseReport, finding: &'a Finding) -> FindingJson<'a> {
-    let edit = |Edit { file, lines, key, old, new }: &'a Edit| EditJson {
-        file,
-        lines,
-        key,
-        old: old.as_deref(),
-        new,
-    };
     let (block, file) = own.block(finding);
     let (plan, reproduce) = own.plan_of(finding);
     let details = [block.claim.clone(), block.details(), format!("plan: {plan}")];
@@ -192,7 +136,7 @@ fn finding<'a>(case: usize, own: &CaseReport, finding: &'a Finding) -> FindingJs
         line: block.line.filter(|_| has_line),
         details: details.iter().flat_map(|text| text.lines()).map(str::to_owned).collect(),
         subjects: finding.subjects().iter().map(ToString::to_string).collect(),
-        changes: finding.edits.iter().map(edit).collect(),
+        changes: &finding.edits,
         changed: finding.changed.iter().map(|(text, _)| text.as_str()).collect(),
         remedy: remedy(finding),
         risk: finding.risk.as_deref(),
@@ -201,25 +145,16 @@ fn finding<'a>(case: usize, own: &CaseReport, finding: &'a Finding) -> FindingJs
     }
 }
 
-pub(super) fn remedy(finding: &Finding) -> Option<RemedyJson<'_>> {
-    Some(RemedyJson {
-        change: finding.remedy.clone()?,
-        passed: finding.is_fixed(),
-        impact: impact(finding.after.as_ref()?),
-    })
+pub(super) fn remedy(finding: &Finding) -> Option<Value> {
+    let (change, after) = finding.remedy.as_ref().zip(finding.after.as_ref())?;
+    Some(json!({ "change": change, "passed": finding.is_fixed(), "impact": impact(after) }))
 }
 
-pub(super) fn impact(impact: &Impact) -> ImpactJson<'_> {
-    let Impact { damages: _, lost, rejected, down_seconds, last_error, failure, unavailable, cause } = impact;
-    ImpactJson {
-        lost: *lost,
-        rejected: *rejected,
-        down_seconds: *down_seconds,
-        last_error,
-        failure,
-        unavailable,
-        cause,
-    }
+/// Returns the impact as the line of a plan has it, without the damages.
+pub(super) fn impact(impact: &Impact) -> Value {
+    let mut object = json!(impact);
+    remove(&mut object, "damages");
+    object
 }
 
 pub(super) fn kind_and_name(subject: &Subject) -> (&'static str, Option<&str>) {
@@ -251,6 +186,7 @@ fn answer<'a>(report: &'a SurvivalReport, index: usize, answer: &'a Answer) -> A
         Question::Invariant(name) => ("invariant", Some(name.as_str())),
         Question::Checks | Question::Outage => ("checks", None),
     };
+    let examples = report.cases[index].diagnosis.examples_of(&answer.question);
     AnswerJson {
         scenario: case.member_name(),
         variant: case.variant.as_deref(),
@@ -262,26 +198,21 @@ fn answer<'a>(report: &'a SurvivalReport, index: usize, answer: &'a Answer) -> A
         fails_with: answer.fails_with,
         broken_plans: answer.broken_plans,
         undecided_plans: answer.undecided_plans,
-        counter_examples: report.cases[index]
-            .diagnosis
-            .examples_of(&answer.question)
-            .into_iter()
-            .map(counter_example)
-            .collect(),
+        counter_examples: examples.into_iter().map(counter_example).collect(),
     }
 }
 
-fn counter_example(example: &CounterExample) -> CounterExampleJson<'_> {
+fn counter_example(example: &CounterExample) -> Value {
     let tried = &example.harm.example.tried;
-    CounterExampleJson {
-        seed: tried.summary.seed,
-        plan: tried.entry.number,
-        faults: tried.entry.plan.faults,
-        description: &example.description,
-        verdict: tried.summary.verdict.name(),
-        why: &tried.summary.reason,
-        file: example.file.as_deref(),
-        reproduce: example.reproduce.as_deref(),
-        page: example.page.as_deref(),
-    }
+    json!({
+        "seed": tried.summary.seed,
+        "plan": tried.entry.number,
+        "faults": tried.entry.plan.faults,
+        "description": example.description,
+        "verdict": tried.summary.verdict.name(),
+        "why": tried.summary.reason,
+        "file": example.file,
+        "reproduce": example.reproduce,
+        "page": example.page,
+    })
 }

@@ -1,6 +1,5 @@
 //! The runs after a search: they confirm each finding on the whole file, find the change behind it, and try its fix.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -52,21 +51,18 @@ pub(super) fn add(
     try_fixes(findings, examiner, inquiry)
 }
 
-fn shows(result: &PlanResult, subject: &Subject, harm: &Harm) -> bool {
-    result.impacts.get(subject).is_some_and(|impact| impact.damages.iter().any(|it| covers(&it.harm, harm)))
-}
-
-/// Runs the plan of an example in another search, or at another scale. Returns it if it does the same harm there.
+/// Runs the plan of an example in another search, or at another scale. Returns it if it does the harm to the subject there.
 fn replay(
     search: &PlanSearch,
     scale: Scale,
-    harm: &Harm,
+    (subject, harm): (&Subject, &Harm),
     example: &Example,
     inquiry: &Inquiry<'_>,
 ) -> Result<Option<Replayed>, SearchError> {
     let origin = (inquiry.search_of)(example.tried.summary.seed)?;
-    let subject = &example.simulated;
-    search.replay(scale, (&origin, &example.tried.entry.plan, subject), |result| shows(result, subject, harm))
+    let has_harm = |impact: &Impact| impact.damages.iter().any(|it| covers(&it.harm, harm));
+    let shows_it = |result: &PlanResult| result.impacts.get(subject).is_some_and(has_harm);
+    search.replay(scale, (&origin, &example.tried.entry.plan, subject), shows_it)
 }
 
 /// Returns `None` for a document that is no valid scenario, as after a change that needs another.
@@ -128,8 +124,9 @@ fn counter_example(harms: &[&CountedHarm], inquiry: &Inquiry<'_>) -> Result<Coun
     let on_whole = harms.iter().filter(|_| !pool::interrupted()).map(|harm| (*harm, Scale::Whole));
     for (harm, scale) in on_whole.chain([(first, Scale::of_plans(plan.faults))]) {
         let search = (inquiry.search_of)(harm.example.tried.summary.seed)?;
-        if let Some(replayed) = replay(&search, scale, harm.harm(), &harm.example, inquiry)? {
-            let document = replayed.counter_example(&harm.example.simulated, harm.harm());
+        let subject = &harm.example.simulated;
+        if let Some(replayed) = replay(&search, scale, (subject, harm.harm()), &harm.example, inquiry)? {
+            let document = replayed.counter_example(subject, harm.harm());
             let is_confirmed = scale == Scale::Whole || !search.is_reduced(plan.faults)?;
             let report = replayed.outcome.map(|outcome| outcome.report);
             return Ok(example(harm, &replayed.result.plan.description, document, is_confirmed, report));
@@ -188,10 +185,10 @@ impl EarlierRuns {
         let harm = &key.damage.harm;
         let origin = (inquiry.search_of)(example.tried.summary.seed)?;
         let is_chance = !matches!(harm, Harm::Stop | Harm::NeverWorks) && origin.can_clone();
+        let scale = Scale::of_plans(example.faults());
 
-        for seed in
-            (0..if is_chance { EARLIER_SEEDS } else { 1 }).map(|offset| origin.seed.wrapping_add(offset))
-        {
+        for offset in 0..if is_chance { EARLIER_SEEDS } else { 1 } {
+            let seed = origin.seed.wrapping_add(offset);
             // An invariant that has only been renamed is no regression.
             let build = || {
                 let mut checked = earlier.scenario.clone();
@@ -205,17 +202,12 @@ impl EarlierRuns {
 
             // The topic that is equal to this one now need not have been so before.
             let subject = search.simulated_for(&key.subject);
-            let plan = (&*origin, &example.tried.entry.plan, &subject);
-            let is_shown = match self.known.entry((seed, HarmKey { subject: subject.clone(), ..key.clone() }))
-            {
-                Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(unknown) => {
-                    let replayed = search
-                        .replay(Scale::of_plans(example.faults()), plan, |it| shows(it, &subject, harm))?;
-                    *unknown.insert(replayed.is_some())
-                }
-            };
-            if is_shown {
+            let run = (seed, HarmKey { subject: subject.clone(), ..key.clone() });
+            if !self.known.contains_key(&run) {
+                let replayed = replay(search, scale, (&subject, harm), example, inquiry)?;
+                self.known.insert(run.clone(), replayed.is_some());
+            }
+            if self.known[&run] {
                 return Ok(true);
             }
         }
@@ -251,10 +243,8 @@ fn blame_changes(
             let Some(search) = searches.entry((index, seed)).or_insert_with(build) else { continue };
             // A topic that has become equal to another is not simulated, and so would seem to be unharmed.
             let simulated = search.simulated_for(&key.subject);
-            let is_harmed = |result: &PlanResult| shows(result, &simulated, &key.damage.harm);
-            let origin = (inquiry.search_of)(seed)?;
-            let plan = (&*origin, &example.tried.entry.plan, &simulated);
-            if search.replay(Scale::of_plans(example.faults()), plan, is_harmed)?.is_none() {
+            let scale = Scale::of_plans(example.faults());
+            if replay(search, scale, (&simulated, &key.damage.harm), &example, inquiry)?.is_none() {
                 finding.changed.push((difference.to_string(), difference.origin(inquiry.origins)));
             }
         }
@@ -319,19 +309,14 @@ fn add_single_faults(
 ) -> Result<bool, SearchError> {
     let level = Arc::new(search.level(1, (1, 1), &pool::interrupted)?);
     let count = level.batches();
-    let ended = pool::run(
-        count,
-        move |position| level.run(position, &pool::interrupted),
-        jobs,
-        None,
-        |batch| {
-            for (index, result) in (0..).zip(batch.results) {
-                answers
-                    .add(TriedPlan::new(result, 0, (1, batch.number, index)), |it| search.represented_by(it));
-            }
-            ControlFlow::Continue(())
-        },
-    );
+    let run_batch = move |position| level.run(position, &pool::interrupted);
+    let ended = pool::run(count, run_batch, jobs, None, |batch| {
+        for (index, result) in (0..).zip(batch.results) {
+            let tried = TriedPlan::new(result, 0, (1, batch.number, index));
+            answers.add(tried, |it| search.represented_by(it));
+        }
+        ControlFlow::Continue(())
+    });
     match ended {
         Err(PoolError::Run(error)) => Err(error),
         ended => Ok(matches!(ended, Ok(StopReason::Done))),
@@ -365,10 +350,8 @@ fn what_is_left(
         finding.all_harms().filter(|it| it.example.faults() > 1 && it.key.subject == it.example.simulated);
     for harm in of_several.take(MAX_PLANS) {
         let simulated = search.simulated_for(&harm.key.subject);
-        let origin = (inquiry.search_of)(harm.example.tried.summary.seed)?;
-        let plan = (&*origin, &harm.example.tried.entry.plan, &simulated);
         if let Some(mut left) =
-            search.replay(Scale::Core, plan, |result| shows(result, &simulated, harm.harm()))?
+            replay(search, Scale::Core, (&simulated, harm.harm()), &harm.example, inquiry)?
         {
             return Ok(left.result.impacts.remove(&simulated).expect("the plan has harmed it"));
         }

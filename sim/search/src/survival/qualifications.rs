@@ -35,6 +35,10 @@ impl CaseReport {
         all.into_iter().flatten().collect()
     }
 
+    fn caveats(&self) -> impl Iterator<Item = &JudgedCaveat> {
+        self.diagnosis.defects.iter().chain(&self.diagnosis.differences)
+    }
+
     fn open_differences(&self) -> impl Iterator<Item = &JudgedCaveat> {
         self.diagnosis.differences.iter().filter(|it| it.standing == Standing::Open)
     }
@@ -64,13 +68,8 @@ impl CaseReport {
     }
 
     fn accepted_lines(&self) -> Vec<String> {
-        let diagnosis = &self.diagnosis;
-        let findings = diagnosis.findings.iter().map(|it| (&it.standing, it.name()));
-        let caveats = diagnosis
-            .defects
-            .iter()
-            .chain(&diagnosis.differences)
-            .map(|it| (&it.standing, it.caveat.to_string()));
+        let findings = self.diagnosis.findings.iter().map(|it| (&it.standing, it.name()));
+        let caveats = self.caveats().map(|it| (&it.standing, it.caveat.to_string()));
         let all = findings.chain(caveats).filter_map(|(standing, text)| match standing {
             Standing::Accepted { reason } => Some(format!("Accepted: {text}. Reason: {reason}")),
             Standing::Open | Standing::Undecided { .. } => None,
@@ -80,10 +79,8 @@ impl CaseReport {
 
     /// Returns the defects, findings and differences, without what the scenario allows.
     fn ids(&self) -> impl Iterator<Item = (&FindingId, &Standing)> {
-        let diagnosis = &self.diagnosis;
-        let findings = diagnosis.findings.iter().filter(|it| it.verdict() != account::Verdict::Pass);
-        let caveats = diagnosis.defects.iter().chain(&diagnosis.differences);
-        findings.map(|it| (&it.id, &it.standing)).chain(caveats.map(|it| (&it.id, &it.standing)))
+        let findings = self.diagnosis.findings.iter().filter(|it| it.verdict() != account::Verdict::Pass);
+        findings.map(|it| (&it.id, &it.standing)).chain(self.caveats().map(|it| (&it.id, &it.standing)))
     }
 
     pub(super) fn entries(&self, is_complete: bool) -> Vec<(&AuditEntry, EntryUsage)> {
@@ -109,11 +106,8 @@ impl CaseReport {
                 }
                 EntryUsage::Occurred { .. } | EntryUsage::Untried => return None,
             };
-            let file = &self.accepted.file;
-            Some((
-                place.line,
-                format!("Entry {} of {file} ({name}) no longer occurred{advice}{condition}.", place.number),
-            ))
+            let entry = format!("Entry {} of {} ({name})", place.number, self.accepted.file);
+            Some((place.line, format!("{entry} no longer occurred{advice}{condition}.")))
         });
         unused.collect()
     }
@@ -148,26 +142,19 @@ impl CaseReport {
     pub(super) fn suggested_entries(&self) -> Vec<String> {
         let open = self.ids().filter(|(_, standing)| **standing == Standing::Open);
         let mut seen = BTreeSet::new();
-        let entries = open
-            .map(|(id, _)| format!("  {},", self.accepted.suggest(id)))
-            .filter(|it| seen.insert(it.clone()));
-        let mut lines = Vec::from_iter(entries);
+        let mut lines = Vec::from_iter(open.map(|(id, _)| format!("  {},", self.accepted.suggest(id))));
+        lines.retain(|line| seen.insert(line.clone()));
         if lines.is_empty() {
             return lines;
         }
 
-        lines.insert(
-            0,
-            format!(
-                "To accept one of these, add its entry with a reason to the list in {}:",
-                self.accepted.file
-            ),
-        );
+        let file = &self.accepted.file;
+        lines
+            .insert(0, format!("To accept one of these, add its entry with a reason to the list in {file}:"));
         let others = Vec::from_iter(self.accepted.other_clusters.iter().cloned());
-        lines.extend(
-            (!others.is_empty())
-                .then(|| format!("Its entries for other clusters do not apply: {}.", some(&others, ", "))),
-        );
+        if !others.is_empty() {
+            lines.push(format!("Its entries for other clusters do not apply: {}.", some(&others, ", ")));
+        }
         lines
     }
 

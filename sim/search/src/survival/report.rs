@@ -16,7 +16,7 @@ use super::answers::{Answer, Example, Survival};
 use super::findings::{Diagnosis, Finding};
 use super::qualifications::PRESUMPTION;
 use super::table::{Column, Table};
-use crate::plans::{PlanSearch, Question};
+use crate::plans::{PlanSearch, Question, Subject};
 use crate::sweep::plan::Plan;
 use crate::sweep::pool::StopReason;
 use crate::sweep::show::{self, SweepInfo};
@@ -206,19 +206,18 @@ impl SurvivalReport<'_> {
                 ),
                 (&[FaultKind::ClientKill], "a group waits for a dead member"),
             ];
-            let tried = search.single_faults();
+            let mut tried = search.single_faults();
+            let has_groups = search.subjects().iter().any(|subject| matches!(subject, Subject::Group(_)));
+            tried.retain(|aim| has_groups || aim.kind != FaultKind::ClientKill);
             let uncounted =
                 uncounted.iter().filter(|(kinds, _)| tried.iter().any(|aim| kinds.contains(&aim.kind)));
             let uncounted = Vec::from_iter(uncounted.map(|(_, text)| *text));
 
-            let mut lines =
-                Vec::from_iter(search.reduced(
-                    self.survival.complete_faults.map_or(1, |it| it + 1).min(self.survival.max_faults),
-                ));
-            lines.extend(
-                (!uncounted.is_empty())
-                    .then(|| format!("Not counted, as in any Kafka cluster: {}.", uncounted.join("; "))),
-            );
+            let deepest = self.survival.complete_faults.map_or(1, |it| it + 1).min(self.survival.max_faults);
+            let mut lines = Vec::from_iter(search.reduced(deepest));
+            if !uncounted.is_empty() {
+                lines.push(format!("Not counted, as in any Kafka cluster: {}.", uncounted.join("; ")));
+            }
             lines.push(format!("Not tried: {}.", search.not_tried(self.survival.max_faults).join("; ")));
             lines
         })
@@ -285,7 +284,9 @@ impl SurvivalReport<'_> {
         let mut text = if count == 0 { format!("no {noun}") } else { counted(count as u64, noun) };
         let _ = write!(text, " in {}", counted(self.totals.runs, "plan"));
         if self.survival.is_complete() {
-            let _ = write!(text, " of up to {}", faults(self.survival.max_faults));
+            let deepest =
+                self.survival.cases.iter().map(|case| case.most_faults()).max().filter(|_| !self.is_shard());
+            let _ = write!(text, " of up to {}", faults(deepest.unwrap_or(self.survival.max_faults)));
         }
         let failed = |cases: Range<usize>, _: &SweepTotals| {
             self.cases[cases].iter().any(|it| it.diagnosis.count() > 0)
@@ -377,15 +378,11 @@ impl SurvivalReport<'_> {
                     String::from_iter(cells.iter().map(|cell| format!(" {cell:<0$}", CELL_WIDTH - 1)));
                 let _ = writeln!(page, "{heading:<width$}{}", cells.trim_end());
             };
-            write(
-                "faults survived",
-                table.columns.iter().map(|it| it.heading(own.search.options.max_outage)).collect(),
-            );
+            let headings = table.columns.iter().map(|it| it.heading(own.search.options.max_outage));
+            write("faults survived", headings.collect());
             for row in &table.rows {
-                write(
-                    &format!("  {}", row.heading(width - 2)),
-                    (0..row.cells.len()).map(|column| row.text(column)).collect(),
-                );
+                let cells = (0..row.cells.len()).map(|column| row.text(column));
+                write(&format!("  {}", row.heading(width - 2)), cells.collect());
             }
         }
 

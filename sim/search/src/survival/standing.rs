@@ -7,16 +7,15 @@
 use std::collections::BTreeSet;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
-use scenario::origin::{Item, Origin};
+use scenario::origin::Item;
 use scenario::{Caveat, ClusterFact};
 
 use super::accepted::{AcceptedEntries, FindingId, UNNAMED};
 use super::answers::HarmKey;
-use super::edits::Origins;
-use super::weakness::{Repair, SESSION_TIMEOUT, Weakness};
+use super::weakness::{Examiner, Repair, SESSION_TIMEOUT, Weakness};
 use crate::plans::probes::TOO_MANY_REPLICAS;
 use crate::plans::settings::{DEFAULT_REPLICAS, TRANSACTION_MIN_ISR, UNCLEAN};
-use crate::plans::{Harm, Source, Subject, Weight};
+use crate::plans::{Harm, Subject, Weight};
 use crate::remedy::{MIN_ISR, replication_setting};
 
 /// The names that a search itself gives. Teams write them into their files, so they never change.
@@ -49,8 +48,9 @@ pub const FINDING_NAMES: &[&str] = &[
 ];
 
 /// Whether a finding or a difference counts for the verdict.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
+    #[default]
     Open,
     Accepted {
         reason: String,
@@ -70,36 +70,21 @@ pub struct JudgedCaveat {
 }
 
 pub struct StandingJudge<'a> {
-    source: &'a Source,
+    examiner: &'a Examiner<'a>,
     accepted: &'a AcceptedEntries,
-    origins: Origins<'a>,
-    /// The places of `default.replication.factor`, which are also those of a topic that inherits it.
-    default_replicas: Vec<Origin>,
     pub differences: Vec<JudgedCaveat>,
 }
 
 impl<'a> StandingJudge<'a> {
     /// `differences` are those that count for the verdict.
-    pub fn new(
-        source: &'a Source,
-        differences: &[Caveat],
-        accepted: &'a AcceptedEntries,
-        origins: Origins<'a>,
-    ) -> StandingJudge<'a> {
+    pub fn new(examiner: &'a Examiner<'a>, differences: &[Caveat], accepted: &'a AcceptedEntries) -> Self {
         let judge = |caveat: &Caveat| {
             let id = FindingId::of_caveat(caveat);
             let standing =
                 accepted.reason_for(&id).map_or(Standing::Open, |reason| Standing::Accepted { reason });
             JudgedCaveat { caveat: caveat.clone(), id, standing }
         };
-        let default_replicas = origins(&Item::Setting(DEFAULT_REPLICAS.to_owned()));
-        StandingJudge {
-            source,
-            accepted,
-            origins,
-            default_replicas,
-            differences: differences.iter().map(judge).collect(),
-        }
+        StandingJudge { examiner, accepted, differences: differences.iter().map(judge).collect() }
     }
 
     pub fn of_defect(&self, caveat: Caveat) -> JudgedCaveat {
@@ -145,9 +130,9 @@ impl<'a> StandingJudge<'a> {
 
     /// The worse form of a weakness has its own name, so that accepting two replicas does not accept one.
     fn id_of_weakness(&self, subject: &Subject, repair: &Repair) -> FindingId {
-        let voters = self.source.scenario.cluster.nodes.iter().filter(|node| node.voter).count();
+        let voters = self.examiner.source.scenario.cluster.nodes.iter().filter(|node| node.voter).count();
         let topic = match subject {
-            Subject::Topic(name) if !self.source.is_default_topic(name) => Some(name.as_str()),
+            Subject::Topic(name) if !self.examiner.source.is_default_topic(name) => Some(name.as_str()),
             _ => None,
         };
         let (name, about) = match repair.weakness {
@@ -182,11 +167,8 @@ impl<'a> StandingJudge<'a> {
         let replicas = self.facts_of_replicas(subject);
         let min_isr = setting(if *subject == Subject::Transactions { TRANSACTION_MIN_ISR } else { MIN_ISR });
         let Some(repair) = repair else {
-            return [
-                replicas,
-                vec![ClusterFact::Brokers, ClusterFact::Controllers, min_isr, setting(SESSION_TIMEOUT)],
-            ]
-            .concat();
+            let nodes = vec![ClusterFact::Brokers, ClusterFact::Controllers];
+            return [replicas, nodes, vec![min_isr, setting(SESSION_TIMEOUT)]].concat();
         };
 
         let mut facts = match repair.weakness {
@@ -225,12 +207,10 @@ impl<'a> StandingJudge<'a> {
     fn facts_of_replicas(&self, subject: &Subject) -> Vec<ClusterFact> {
         match subject {
             Subject::Cluster => Vec::new(),
-            Subject::Topic(name) if self.source.is_default_topic(name) => {
+            Subject::Topic(name) if self.examiner.source.is_default_topic(name) => {
                 vec![setting(DEFAULT_REPLICAS), setting("auto.create.topics.enable")]
             }
-            Subject::Topic(name)
-                if (self.origins)(&Item::Replicas(name.clone())) == self.default_replicas =>
-            {
+            Subject::Topic(name) if self.examiner.inherits_replicas(name) => {
                 vec![ClusterFact::Topic(name.clone()), setting(DEFAULT_REPLICAS)]
             }
             Subject::Topic(name) => vec![ClusterFact::Topic(name.clone())],
@@ -240,7 +220,7 @@ impl<'a> StandingJudge<'a> {
     }
 
     fn brokers(&self) -> usize {
-        self.source.scenario.cluster.initial_brokers().len()
+        self.examiner.source.scenario.cluster.initial_brokers().len()
     }
 }
 

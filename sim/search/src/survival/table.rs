@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use scenario::Duration;
 
 use super::against::Earlier;
-use super::answers::CaseAnswers;
+use super::answers::{CaseAnswers, most_survived};
 use crate::plans::{Harm, Subject};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,9 +75,7 @@ impl Column {
         let fails_with = fewest(&|harm| self.has(harm));
         // What cannot be read may be lost.
         let limit = fails_with.into_iter().chain(fewest(&|harm| *harm == Harm::NoRecovery)).min();
-        let survives = depth
-            .and_then(|depth| limit.map_or(Some(depth), |faults| Some(faults.checked_sub(1)?.min(depth))));
-        self.applies_to(subject).then_some(Survived { survives, fails_with })
+        self.applies_to(subject).then_some(Survived { survives: most_survived(depth, limit), fails_with })
     }
 }
 
@@ -106,10 +104,9 @@ impl Table<'_> {
         for (key, example) in &answers.harms {
             harms.entry(&key.subject).or_default().push((&key.damage.harm, example.faults()));
         }
-        let cells = |subject: &Subject, own: Vec<(&Harm, u32)>, of_cluster: Vec<(&Harm, u32)>| {
-            let all = Vec::from_iter(
-                own.into_iter().chain(of_cluster.into_iter().filter(|(harm, _)| **harm == Harm::Loss)),
-            );
+        let cells = |subject: &Subject, own: Vec<(&Harm, u32)>, mut of_cluster: Vec<(&Harm, u32)>| {
+            of_cluster.retain(|(harm, _)| **harm == Harm::Loss);
+            let all = [own, of_cluster].concat();
             Vec::from_iter(columns.iter().map(|column| column.cell(subject, &all, depth)))
         };
 
@@ -158,22 +155,16 @@ impl Row<'_> {
             0 => format!("{noun}{}", names.join(", ")),
             rest => format!("{noun}{}, {rest} more", names[..named].join(", ")),
         };
-        (1..=names.len().min(width))
-            .rev()
-            .map(with)
-            .find(|text| text.chars().count() <= width)
-            .unwrap_or_else(|| with(1))
+        let mut texts = (1..=names.len().min(width)).rev().map(with);
+        texts.find(|text| text.chars().count() <= width).unwrap_or_else(|| with(1))
     }
 
     /// Returns the text of a cell, with the earlier one if that differs.
     pub fn text(&self, column: usize) -> String {
         let text = |cell: Option<Survived>| cell.map_or("-".to_owned(), Survived::text);
+        let short = |cell| text(cell).replace(" or more", "+");
         match self.before.as_ref().map(|cells| cells[column]).filter(|before| *before != self.cells[column]) {
-            Some(before) => format!(
-                "{} -> {}",
-                text(before).replace(" or more", "+"),
-                text(self.cells[column]).replace(" or more", "+")
-            ),
+            Some(before) => format!("{} -> {}", short(before), short(self.cells[column])),
             None => text(self.cells[column]),
         }
     }

@@ -118,11 +118,8 @@ impl Repair {
             }
             Weakness::Zones => zones_title(scenario),
             Weakness::EphemeralStorage => {
-                let count = cluster.nodes.iter().filter(|node| node.is_ephemeral).count();
-                format!(
-                    "the storage of {} is ephemeral, and ends with the pod",
-                    counted(count as u64, "node")
-                )
+                let count = cluster.nodes.iter().filter(|node| node.is_ephemeral).count() as u64;
+                format!("the storage of {} is ephemeral, and ends with the pod", counted(count, "node"))
             }
             Weakness::SlowFailover(ms) => format!("{SESSION_TIMEOUT}={ms} delays every failover"),
             Weakness::Replicas { setting: Some(name), count } => format!("{name} is {count}"),
@@ -196,6 +193,10 @@ impl Repair {
         Repair::new(weakness, scope.set(name, value.to_string()), item, NewValue::text(value))
     }
 
+    fn controllers(weakness: Weakness, old: usize, new: usize) -> Repair {
+        Repair::new(weakness, Change::Controllers(new), Item::Controllers, NewValue::Count { old, new })
+    }
+
     fn spread() -> Repair {
         let value = NewValue::text("three zones with equally many nodes");
         Repair::new(Weakness::Zones, Change::SpreadOverZones, Item::Zones, value)
@@ -251,7 +252,7 @@ fn key_of(client: &Client, keys: &[&str]) -> Option<Item> {
 
 /// Finds the repairs for subjects. It looks up once what is the same for all of them.
 pub struct Examiner<'a> {
-    source: &'a Source,
+    pub source: &'a Source,
     /// The source's scenario without topics, which is cheap to copy.
     pub bare: Scenario,
     max_outage: Duration,
@@ -305,10 +306,8 @@ impl<'a> Examiner<'a> {
         let name = match &key.subject {
             Subject::Topic(name) => name,
             Subject::Group(group) if key.exemption() == Some(GroupMovedOn) => {
-                return clients
-                    .filter(|it| group_of(&it.kind) == Some(group))
-                    .filter_map(commit_later)
-                    .collect();
+                let members = clients.filter(|it| group_of(&it.kind) == Some(group));
+                return members.filter_map(commit_later).collect();
             }
             _ => return Vec::new(),
         };
@@ -352,34 +351,19 @@ impl<'a> Examiner<'a> {
 
     fn of_cluster(&self) -> Vec<Repair> {
         let (scenario, nodes) = (&self.source.scenario, &self.source.scenario.cluster.nodes);
-        let mut all = vec![Repair::new(
-            Weakness::EphemeralStorage,
-            Change::PersistentStorage,
-            Item::Storage,
-            NewValue::Persistent,
-        )];
+        let (change, value) = (Change::PersistentStorage, NewValue::Persistent);
+        let mut all = vec![Repair::new(Weakness::EphemeralStorage, change, Item::Storage, value)];
         let voters = nodes.iter().filter(|node| node.voter).count();
         if voters < SAFE_REPLICAS && nodes.iter().all(|node| node.broker && node.controller) {
             all.push(self.more_brokers());
         } else if voters < SAFE_REPLICAS {
-            let value = NewValue::Count { old: voters, new: SAFE_REPLICAS };
-            all.push(Repair::new(
-                Weakness::SmallQuorum,
-                Change::Controllers(SAFE_REPLICAS),
-                Item::Controllers,
-                value,
-            ));
+            all.push(Repair::controllers(Weakness::SmallQuorum, voters, SAFE_REPLICAS));
         }
         if has_majority_in_one_zone(scenario) {
             let mut repair = Repair::spread();
             // One of three zones would have two of four voters.
             if voters == 4 {
-                repair.absorb(Repair::new(
-                    Weakness::Zones,
-                    Change::Controllers(5),
-                    Item::Controllers,
-                    NewValue::Count { old: 4, new: 5 },
-                ));
+                repair.absorb(Repair::controllers(Weakness::Zones, 4, 5));
             }
             all.push(repair);
         }
@@ -427,19 +411,19 @@ impl<'a> Examiner<'a> {
         if session > DEFAULT_SESSION_MS
             && (session + FAILOVER_MS) as f64 > self.max_outage.as_secs_f64() * 1e3
         {
-            all.push(Repair::setting(
-                Weakness::SlowFailover(session),
-                Scope::Nodes,
-                SESSION_TIMEOUT,
-                DEFAULT_SESSION_MS,
-            ));
+            let weakness = Weakness::SlowFailover(session);
+            all.push(Repair::setting(weakness, Scope::Nodes, SESSION_TIMEOUT, DEFAULT_SESSION_MS));
         }
         all
     }
 
+    /// Returns true if the user's files give a topic its replicas by `default.replication.factor`.
+    pub fn inherits_replicas(&self, topic: &str) -> bool {
+        (self.origins)(&Item::Replicas(topic.to_owned())) == self.default_replicas
+    }
+
     fn replicas(&self, topic: &str, old: usize, count: usize) -> Repair {
-        let own = Item::Replicas(topic.to_owned());
-        let inherits = self.source.is_default_topic(topic) || (self.origins)(&own) == self.default_replicas;
+        let inherits = self.source.is_default_topic(topic) || self.inherits_replicas(topic);
         let setting = replication_setting(topic).or(inherits.then_some(DEFAULT_REPLICAS));
         let weakness = Weakness::Replicas { setting, count: old };
         match setting {
@@ -448,25 +432,18 @@ impl<'a> Examiner<'a> {
                 Repair::setting(weakness, Scope::Nodes, name, count)
             }
             _ => {
-                let item = setting.map_or(own, |name| Item::Setting(name.to_owned()));
-                Repair::new(
-                    weakness,
-                    Change::Reassign { topic: topic.to_owned(), count },
-                    item,
-                    NewValue::text(count),
-                )
+                let item =
+                    setting.map_or(Item::Replicas(topic.to_owned()), |name| Item::Setting(name.to_owned()));
+                let change = Change::Reassign { topic: topic.to_owned(), count };
+                Repair::new(weakness, change, item, NewValue::text(count))
             }
         }
     }
 
     fn min_isr(&self, topic: &str, value: usize, new: usize) -> Repair {
         if settings::own(self.source.topic(topic), MIN_ISR).is_some() {
-            return Repair::setting(
-                Weakness::MinIsr { setting: None, value },
-                Scope::Topic(topic.to_owned()),
-                MIN_ISR,
-                new,
-            );
+            let scope = Scope::Topic(topic.to_owned());
+            return Repair::setting(Weakness::MinIsr { setting: None, value }, scope, MIN_ISR, new);
         }
         let name = if topic == TRANSACTION_TOPIC { TRANSACTION_MIN_ISR } else { MIN_ISR };
         Repair::setting(Weakness::MinIsr { setting: Some(name), value }, Scope::Nodes, name, new)
@@ -501,14 +478,9 @@ impl<'a> Examiner<'a> {
         if has_choice
             && assignment.is_some_and(|all| all.iter().any(|ids| ids.len() == count && is_crowded(ids)))
         {
-            let (change, item) =
-                (Change::Reassign { topic: topic.to_owned(), count }, Item::Replicas(topic.to_owned()));
-            parts.push(Repair::new(
-                Weakness::Zones,
-                change,
-                item,
-                NewValue::text(format!("{count} brokers in different zones")),
-            ));
+            let change = Change::Reassign { topic: topic.to_owned(), count };
+            let value = NewValue::text(format!("{count} brokers in different zones"));
+            parts.push(Repair::new(Weakness::Zones, change, Item::Replicas(topic.to_owned()), value));
         }
         parts.into_iter().reduce(|mut all, part| {
             all.absorb(part);

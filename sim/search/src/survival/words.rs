@@ -62,9 +62,14 @@ pub fn claims_of(result: &PlanResult) -> Vec<String> {
 impl CountedHarm {
     /// With `is_new`, the sentence says that it was not so before.
     pub(super) fn claim(&self, is_new: bool) -> String {
-        let (subject, now) = (&self.key.subject, if is_new { " now" } else { "" });
+        let subject = &self.key.subject;
         let effect = effect(subject, self.harm(), self.example.impact());
-        format!("{subject}{now} {effect} {}", when(&self.example.tried.entry.plan))
+        let effect = match effect.split_once(' ') {
+            Some((verb @ ("is" | "can"), rest)) if is_new => format!("{verb} now {rest}"),
+            _ if is_new => format!("now {effect}"),
+            _ => effect,
+        };
+        format!("{subject} {effect} {}", when(&self.example.tried.entry.plan))
     }
 }
 
@@ -151,18 +156,12 @@ impl Finding {
 
     fn what(&self, gravest: &CountedHarm, event: Option<&account::Finding>, source: &Source) -> String {
         let (subject, impact) = (&gravest.key.subject, gravest.example.impact());
+        let reason = impact.failure.iter().chain(&impact.unavailable).chain(&impact.cause).next();
         let mut sentences = match event {
             Some(event) if impact.failure.is_none() || gravest.harm().checker().is_none() => {
                 vec![event.claim.clone(), event.what.clone()]
             }
-            _ => impact
-                .failure
-                .iter()
-                .chain(&impact.unavailable)
-                .chain(&impact.cause)
-                .take(1)
-                .cloned()
-                .collect(),
+            _ => Vec::from_iter(reason.cloned()),
         };
 
         if let Some(default) =
@@ -227,10 +226,8 @@ impl Finding {
                 ),
                 None => "was not tried".to_owned(),
             };
-            block.help = Some(format!(
-                "{title}; {remedy} {result}{}",
-                edits.map_or(String::new(), |it| format!(" ({it})"))
-            ));
+            let edits = edits.map_or(String::new(), |it| format!(" ({it})"));
+            block.help = Some(format!("{title}; {remedy} {result}{edits}"));
         }
     }
 }

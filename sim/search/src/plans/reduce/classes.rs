@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use scenario::{Client, Scenario, Topic};
 use serde_json::Value;
 
-use super::number;
+use super::numbers;
 use crate::plans::base::remove;
 use crate::plans::probes::{group_of, inputs_of, output_of};
 use crate::plans::subjects::Subject;
@@ -172,9 +172,4 @@ fn refine(mut topics: Vec<usize>, mut clients: Vec<usize>, links: &[Links]) -> (
         }
         (topics, clients) = finer;
     }
-}
-
-fn numbers<K: Ord>(keys: impl IntoIterator<Item = K>) -> Vec<usize> {
-    let mut known = BTreeMap::new();
-    keys.into_iter().map(|key| number(&mut known, key)).collect()
 }

@@ -57,7 +57,8 @@ pub struct Reduction {
     pub selection: Selection,
     /// True if the producers send less than the file says.
     pub is_thin: bool,
-    has_core: bool,
+    /// False if the file names nodes, or nothing is reduced.
+    pub has_core: bool,
     brokers: Brokers,
     /// The topics that keep all their partitions.
     pinned: BTreeSet<usize>,
@@ -142,21 +143,15 @@ impl Reduction {
             .unwrap_or_else(|| placement::draw(&self.base.scenario.cluster, topic, self.seed))
     }
 
-    /// Returns the scenario of one scale, with its probes. There is no core if the file names nodes.
-    pub fn at(&self, scale: Scale, options: &SearchOptions) -> Result<Option<(Base, Probes)>, SearchError> {
+    /// Returns the scenario of one scale, with its probes.
+    pub fn at(&self, scale: Scale, options: &SearchOptions) -> Result<(Base, Probes), SearchError> {
         let scenario = &self.base.scenario;
         let partitions: usize = scenario.topics.iter().map(|topic| topic.partitions as usize).sum();
         let is_complete = scale == Scale::Whole && partitions <= MAX_WHOLE_PARTITIONS;
         let mut topics = self.simulated_topics(is_complete)?;
         let mut document = self.base.document.clone();
 
-        let mut core = None;
-        if scale == Scale::Core {
-            if !self.has_core {
-                return Ok(None);
-            }
-            core = self.shrink_to_core(&mut document, &mut topics);
-        }
+        let core = (scale == Scale::Core).then(|| self.shrink_to_core(&mut document, &mut topics)).flatten();
         self.write_topics(&mut document, &topics, is_complete);
         if !is_complete {
             self.remove_clients(&mut document, &topics);
@@ -179,7 +174,7 @@ impl Reduction {
         if let Some(core) = &core {
             core::place_coordinators(&mut document, core, &topics);
         }
-        Ok(Some((self.base.with_document(document)?, probes)))
+        Ok((self.base.with_document(document)?, probes))
     }
 
     /// Returns the chosen topics with their assignments. Only the controller places an internal topic.
@@ -199,11 +194,8 @@ impl Reduction {
         let fewest =
             reducible.map(|index| SAMPLED_PARTITIONS.min(scenario.topics[*index].partitions as usize));
         check(fewest.sum(), MAX_PARTITIONS, "partitions")?;
-        check(
-            self.selection.topics.len().max(self.selection.clients.len()),
-            MAX_CLIENTS,
-            "topics or clients",
-        )?;
+        let count = self.selection.topics.len().max(self.selection.clients.len());
+        check(count, MAX_CLIENTS, "topics or clients")?;
 
         let placed = |index: &usize| {
             let topic = &scenario.topics[*index];
@@ -297,7 +289,7 @@ impl Reduction {
             let partitions =
                 topics.iter().find(|it| it.name == *topic).map_or(1, |it| it.partitions as usize);
             let body = &mut document["clients"][&client.name]["producer"];
-            if rate * 60.0 > per_minute(partitions) as f64 {
+            if rate * 60.0 > per_minute(partitions) as f64 && !needs::can_reorder(client) {
                 body["rate"] = format!("{}/m", per_minute(partitions)).into();
             }
             // Without keys, so few messages would all go to one of the patterns.
@@ -331,8 +323,14 @@ impl Reduction {
     }
 }
 
+/// Replaces each key by a number from 0, which equal keys share.
+pub fn numbers<K: Ord>(keys: impl IntoIterator<Item = K>) -> Vec<usize> {
+    let mut known = BTreeMap::new();
+    keys.into_iter().map(|key| number(&mut known, key)).collect()
+}
+
 /// Numbers distinct keys from 0.
-pub fn number<K: Ord>(numbers: &mut BTreeMap<K, usize>, key: K) -> usize {
+fn number<K: Ord>(numbers: &mut BTreeMap<K, usize>, key: K) -> usize {
     let next = numbers.len();
     *numbers.entry(key).or_insert(next)
 }

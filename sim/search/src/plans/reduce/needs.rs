@@ -110,6 +110,13 @@ pub fn needs_load(base: &Base) -> bool {
         || scenario.conditions().iter().any(|condition| condition.atoms().iter().any(counts_messages))
 }
 
+/// Returns true if a retry of a producer can overtake another batch, which takes a rate with several in flight.
+pub fn can_reorder(producer: &Client) -> bool {
+    let has = |name, values: &[&str]| producer.given_setting(name).is_some_and(|it| values.contains(&it));
+    let is_idempotent = !has("enable.idempotence", &["false"]) && !has("acks", &["0", "1"]);
+    !is_idempotent && !has("max.in.flight.requests.per.connection", &["1"])
+}
+
 /// Returns the share of its time in which a reader processes messages.
 fn utilization(client: &Client, all: &[Client]) -> f64 {
     let (ClientKind::Consumer { processing, .. } | ClientKind::Transactional { processing, .. }) =

@@ -35,27 +35,18 @@ pub type Pattern = Vec<(usize, usize)>;
 pub struct Brokers(BTreeMap<i32, (usize, Option<String>)>);
 
 impl Brokers {
-    pub fn of(cluster: &Cluster, options: &SearchOptions) -> Brokers {
+    pub fn of<'a>(cluster: &'a Cluster, options: &SearchOptions) -> Brokers {
         let mut profiles = BTreeMap::new();
-        let entry = |node: &NodeDef| {
+        let entry = |node: &'a NodeDef| {
             let zone = cluster.zone_of(node);
             let voters = cluster.nodes.iter().filter(|it| it.voter && cluster.zone_of(it) == zone).count();
             let settings = node.config.iter().filter(|(name, _)| !IDENTITY.contains(&name.as_str()));
             let is_spared = |name: &&String| {
-                [Some(node.name.as_str()), zone]
-                    .into_iter()
-                    .flatten()
-                    .any(|own| name.ends_with(&format!("-{own}")))
+                zone.into_iter().chain([node.name.as_str()]).any(|own| name.ends_with(&format!("-{own}")))
             };
-            let profile = format!(
-                "{:?}",
-                (
-                    Vec::from_iter(settings),
-                    [node.controller, node.voter, node.is_ephemeral],
-                    (node.restart, voters),
-                    Vec::from_iter(options.skipped.iter().filter(is_spared))
-                )
-            );
+            let spared = Vec::from_iter(options.skipped.iter().filter(is_spared));
+            let roles = [node.controller, node.voter, node.is_ephemeral];
+            let profile = (Vec::from_iter(settings), roles, node.restart, voters, spared);
             (node.id, (super::number(&mut profiles, profile), zone.map(str::to_owned)))
         };
         Brokers(cluster.nodes.iter().filter(|node| node.broker).map(entry).collect())
@@ -76,10 +67,8 @@ impl Brokers {
     pub fn pattern(&self, replicas: &[i32]) -> Pattern {
         let ordered = self.ordered(replicas);
         let first_in_zone = |id: i32| ordered.iter().position(|other| self.share_zone(id, *other));
-        ordered
-            .iter()
-            .map(|id| (self.0[id].0, first_in_zone(*id).expect("a broker is in its own zone")))
-            .collect()
+        let part = |id: &i32| (self.0[id].0, first_in_zone(*id).expect("a broker is in its own zone"));
+        ordered.iter().map(part).collect()
     }
 }
 
@@ -96,9 +85,6 @@ pub fn draw(cluster: &Cluster, topic: &Topic, seed: u64) -> Vec<Vec<i32>> {
         (state % bound as u64) as usize
     };
     let placed = place(topic.partitions as usize, topic.replication_factor.into(), &brokers, &mut random);
-    placed
-        .expect("a valid topic has no more replicas than there are brokers")
-        .iter()
-        .map(|ids| ids.to_vec())
-        .collect()
+    let placed = placed.expect("a valid topic has no more replicas than there are brokers");
+    placed.iter().map(|ids| ids.to_vec()).collect()
 }
