@@ -244,7 +244,7 @@ fn brokers_go_on_without_their_only_controller() {
     let mut scenario = orders();
     scenario["cluster"]["brokers"] = 3.into();
     scenario["topics"][0]["replication_factor"] = 3.into();
-    let document = document(&Project::with(&[("orders.json", scenario)]), "", 0);
+    let document = document(&Project::with(&[("orders.json", scenario)]), "--jobs 1", 0);
     let survived = |row: usize| {
         (document["survival"][row]["kind"].clone(), document["survival"][row]["outage"]["survives"].clone())
     };
