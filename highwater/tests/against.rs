@@ -217,6 +217,25 @@ fn no_password_is_stored_or_blamed() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_race_that_the_earlier_search_has_missed_is_no_regression() {
+    // With about one seed in ten, a wiped voter elects one that was cut off.
+    let project = Project::with(&[]);
+    project.write("plain.json", include_str!("../../tests/judge_of_plans/plain.json"));
+    let search = |options: &str| {
+        project.highwater(&format!(
+            "sweep plain.json --max-faults 2 --faults cut,wipe --moments election --fail-on-loss {options}"
+        ))
+    };
+    let mut searched = (1..=40).map(|seed| (seed, search(&format!("--seed {seed} --json"))));
+    let (_, lucky) = searched.by_ref().find(|(_, printed)| printed.code == 0).unwrap();
+    let (seed, _) = searched.find(|(_, printed)| printed.code == 3).unwrap();
+
+    project.write("lucky.json", &lucky.stdout);
+    search(&format!("--seed {seed} --against lucky.json")).assert(0, &["2+ -> 1", "no regression"]);
+}
+
+#[test]
 fn what_cannot_be_compared_is_refused() {
     let project = project(|_| {});
     project.write("broken.json", "{");

@@ -225,6 +225,23 @@ fn kill_finds_the_unreplicated_write_with_any_seed_and_rate() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
+fn leader_dies_while_a_follower_in_its_isr_lags() {
+    let mut document = orders();
+    document["cluster"]["config"]["replica.lag.time.max.ms"] = 6000.into();
+    let options = SearchOptions {
+        moments: vec![MomentKind::Lagging],
+        ..only(&[FaultKind::Kill, FaultKind::Cut], MomentKind::AtOnce)
+    };
+    let search = try_search(&document, &options).unwrap();
+    let plans = Vec::from_iter(results(&search, 2, (1, 1)).map(|it| it.plan.description));
+
+    let start = "cut broker-2 off from the other brokers; after 1375ms, while it lags, kill broker-1;";
+    assert!(plans.iter().any(|plan| plan.starts_with(start)), "{plans:#?}");
+    assert!(plans.iter().all(|plan| plan.starts_with("cut broker-2")), "{plans:#?}");
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
 fn client_dies_between_its_commit_and_its_work() {
     let missed = |commit: &str| {
         let mut document = orders();

@@ -98,7 +98,10 @@ impl PlanArgs {
         );
 
         let (depth, faults, shortcuts) = (self.max_faults?, faults.join(", "), !self.no_shortcuts);
-        let SearchOptions { moments, repairs, .. } = self.options(Entrance::Sweep);
+        let SearchOptions { mut moments, mut repairs, .. } = self.options(Entrance::Sweep);
+        [&mut moments, &mut repairs]
+            .into_iter()
+            .for_each(|kinds| kinds.retain(|it| *it != MomentKind::Lagging));
         Some(format!(
             "{depth} SearchOptions {{ faults: [{faults}], moments: {moments:?}, repairs: {repairs:?}, clones: {shortcuts}, prunes: {shortcuts} }}"
         ))

@@ -122,6 +122,10 @@ impl Branch {
         branch
     }
 
+    pub fn is_one_fault_in_write(&self) -> bool {
+        matches!(&self.moves[..], [only] if matches!(only.0.moment, MomentKind::Appended | MomentKind::Copied))
+    }
+
     /// Returns the kind of moment at which the next action takes place.
     pub fn moment(&self) -> MomentKind {
         self.moment.as_ref().map_or(MomentKind::AtOnce, |moment| moment.kind)

@@ -388,8 +388,10 @@ impl Judge<'_> {
     fn blame_lost_nodes(&mut self, report: &RunReport) {
         let scenario = &self.tree.base().scenario;
         let nodes = &scenario.cluster.nodes;
-        let has_lost_metadata =
-            report.violations.iter().any(|it| it.name == Checker::CommittedMetadataNeverLost.name());
+        let lost_metadata =
+            report.violations.iter().find(|it| it.name == Checker::CommittedMetadataNeverLost.name());
+        let has_lost_metadata = lost_metadata.is_some();
+        let is_by_kafkas_rules = lost_metadata.is_some_and(|it| !it.guaranteed);
         let lost: u64 = self.impacts.values().map(|impact| impact.lost).sum();
 
         let has_lost_disk = self.has_fault(FaultKind::Wipe) || self.has_fault(FaultKind::ControllerWipe);
@@ -410,12 +412,16 @@ impl Judge<'_> {
             }
         } else if has_lost_metadata && has_lost_disk && scenario.cluster.controllers().len() == 1 {
             "The lost disk had the only metadata log, with all topics, settings and ACLs".to_owned()
+        } else if is_by_kafkas_rules && has_lost_disk {
+            "A voter with an empty disk has helped to elect one that lacked committed metadata".to_owned()
         } else {
             return;
         };
 
         let damages = || self.impacts.values().flat_map(|impact| &impact.damages);
         let weight = damages().map(|it| it.weight).min().unwrap_or(Weight::Unchecked);
+        // No guarantee holds once the metadata has gone back.
+        let weight = if is_by_kafkas_rules && weight == Weight::Bug { Weight::Forbidden } else { weight };
         let is_allowed_loss = damages().any(|it| it.harm == Harm::Loss) && weight > Weight::Undecided;
         let weight = if is_allowed_loss { Weight::Allowed } else { weight.min(Weight::Unchecked) };
         self.impacts.clear();

@@ -18,7 +18,7 @@ use super::tree::Tree;
 
 /// The whole plans that follow a last fault, by the number of faults then in effect, as measured on clusters of three
 /// to nine nodes. They only serve the estimate.
-const ENDINGS: [f64; 3] = [1.0, 1.7, 3.0];
+const ENDINGS: [f64; 3] = [1.0, 1.2, 2.1];
 /// The share of the states after two faults that are new, measured in the same way.
 const NEW_STATES: f64 = 0.4;
 
@@ -206,6 +206,7 @@ impl Level {
     /// Returns roughly how many plans all shards have.
     pub fn estimate(&self) -> f64 {
         let endings = |subtree: &Subtree| match subtree {
+            Subtree::Endings(branch) if branch.is_one_fault_in_write() && self.tree.options.shortcuts => 1,
             Subtree::Endings(branch) if branch.repairs.iter().any(|it| !it.is_premature) => {
                 self.tree.options.repairs.len()
             }

@@ -77,6 +77,12 @@ pub fn copied(partition: &PartitionKey, timing: &Timing) -> Moment {
     moment(MomentKind::Copied, "", phrase, vec![wait(false), wait(true)])
 }
 
+/// Returns the moment at which each producer has written since a cut.
+pub fn lagging(timing: &Timing) -> Moment {
+    let time = Duration(timing.quiet.0 - timing.grace.0.min(timing.quiet.0));
+    moment(MomentKind::Lagging, "", format!("after {time}, while it lags"), vec![Action::Wait(time).into()])
+}
+
 /// Returns the moments of these kinds among the milestones of a wait, in order.
 pub fn of_milestones(
     milestones: &[(SimTime, Milestone)],

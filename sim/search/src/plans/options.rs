@@ -34,6 +34,8 @@ pub enum MomentKind {
     Appended,
     /// All followers have that write, and the leader does not know it yet.
     Copied,
+    /// A follower that has been cut off lacks a write that another has, and is still in the ISR.
+    Lagging,
     /// The very instant at which the controller fences a broker.
     Fencing,
     /// The very instant at which a broker has registered again.
@@ -51,13 +53,14 @@ impl MomentKind {
         Self::AtOnce,
         Self::Appended,
         Self::Copied,
+        Self::Lagging,
         Self::Fencing,
         Self::Registration,
         Self::Election,
         Self::Isr,
         Self::Settled,
     ];
-    pub const DEFAULT: &[Self] = &[Self::AtOnce, Self::Election, Self::Isr, Self::Settled];
+    pub const DEFAULT: &[Self] = &[Self::AtOnce, Self::Lagging, Self::Election, Self::Isr, Self::Settled];
     pub const DEFAULT_FOR_REPAIRS: &[Self] = &[Self::AtOnce, Self::Settled];
 
     pub fn name(self) -> &'static str {
@@ -65,6 +68,7 @@ impl MomentKind {
             Self::AtOnce => "at_once",
             Self::Appended => "appended",
             Self::Copied => "copied",
+            Self::Lagging => "lagging",
             Self::Fencing => "fencing",
             Self::Registration => "registration",
             Self::Election => "election",

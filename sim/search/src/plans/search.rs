@@ -142,6 +142,10 @@ impl PlanSearch {
         &self.sample.base().scenario
     }
 
+    pub fn has_core(&self) -> bool {
+        self.reduction.has_core
+    }
+
     /// Returns false if each plan runs from the start.
     pub fn can_clone(&self) -> bool {
         self.sample.executor.clones

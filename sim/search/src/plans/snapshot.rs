@@ -40,6 +40,17 @@ impl Partition {
         self.ends.iter().flatten().copied().max().unwrap_or(0)
     }
 
+    /// Returns true if one follower in the ISR has less than another.
+    pub fn has_lagging_follower(&self) -> bool {
+        let state = &self.state;
+        let followers = state
+            .replicas
+            .iter()
+            .zip(&self.ends)
+            .filter(|(id, _)| **id != state.leader && state.isr.contains(id));
+        BTreeSet::from_iter(followers.filter_map(|(_, end)| *end)).len() > 1
+    }
+
     /// Returns true if a replica that runs lacks a record.
     pub fn has_uncopied_write(&self) -> bool {
         self.ends.iter().flatten().any(|end| *end < self.log_end())

@@ -15,7 +15,7 @@ use super::error::SearchError;
 use super::executor::Executor;
 use super::moments;
 use super::options::{MomentKind, SearchOptions};
-use super::probes::{Probes, output_of};
+use super::probes::{Probes, group_of, output_of};
 use super::reduce::{self, Scale};
 use super::settled::{Reach, has_waiting_client};
 use super::snapshot::Snapshot;
@@ -125,8 +125,15 @@ impl Tree {
                     && !Reach::of(view).has_pending_timer(&traffic)
         };
 
-        // The timers of a held request, and those of a dead client, are not visible from outside.
-        let is_visible = |aim: &Aim| !matches!(aim.kind, FaultKind::NodeRequestDelay | FaultKind::ClientKill);
+        // The timers of a held request, and those of a dead member of a group, are not visible from outside.
+        let is_member = |name: &String| {
+            self.base().scenario.clients.iter().any(|it| it.name == *name && group_of(&it.kind).is_some())
+        };
+        let is_visible = |aim: &Aim| match aim.kind {
+            FaultKind::NodeRequestDelay => false,
+            FaultKind::ClientKill => !self.base().is_rigid() && !is_member(&aim.target),
+            _ => true,
+        };
         let mut early = None;
         if self.looks_into_runs() && branch.faults_in_effect().all(is_visible) {
             early = self.executor.wait_until(branch, is_over)?;
@@ -199,6 +206,18 @@ impl Tree {
         }
         let mut settled = self.settle(branch)?;
         let mut all = vec![branch.at(moments::at_once())];
+
+        let follows_cut = branch.last_action == LastAction::Fault
+            && branch.aims().next_back().is_some_and(|aim| aim.kind == FaultKind::Cut);
+        if follows_cut && kinds.contains(&MomentKind::Lagging) {
+            let mut lagging = branch.at(moments::lagging(self.timing()));
+            let state = self.executor.visit(&mut lagging)?;
+            all.extend(
+                state
+                    .filter(|it| it.partitions.values().any(|it| it.has_lagging_follower()))
+                    .map(|_| lagging),
+            );
+        }
 
         if kinds.iter().any(|kind| kind.is_milestone()) {
             // The failure must be reported, whether or not this moment was asked for.
@@ -287,9 +306,10 @@ impl Tree {
         match branch.moment() {
             MomentKind::AtOnce => all.retain(|aim| !self.has_other_order(branch, aim)),
             // A write is at risk only while its leader fails.
-            moment @ (MomentKind::Appended | MomentKind::Copied) => {
+            moment @ (MomentKind::Appended | MomentKind::Copied | MomentKind::Lagging) => {
                 let is_written = |(key, it): &(&_, &super::snapshot::Partition)| match moment {
                     MomentKind::Appended => it.has_uncopied_write(),
+                    MomentKind::Lagging => it.has_lagging_follower(),
                     _ => it.log_end() > it.high_watermark && self.traffic.is_busy(key),
                 };
                 let leaders = BTreeSet::from_iter(
@@ -391,7 +411,12 @@ impl Tree {
             return finish(&self.ended(branch)?);
         }
 
-        let mut moments = self.at_moments(&mut branch, &self.options.repairs, &self.traffic)?;
+        // A single fault within a write is about that write. What its length does, the same fault shows at the root.
+        let is_brief = self.options.shortcuts
+            && branch.is_one_fault_in_write()
+            && self.options.repairs.contains(&MomentKind::AtOnce);
+        let kinds = if is_brief { &[MomentKind::AtOnce][..] } else { &self.options.repairs };
+        let mut moments = self.at_moments(&mut branch, kinds, &self.traffic)?;
         if moments.iter().all(|moment| possible_repairs(moment).is_empty()) {
             moments = vec![self.settle(&mut branch)?];
         }

@@ -15,6 +15,7 @@ use super::answers::{CaseAnswers, Example, HarmKey, is_part_of};
 use super::changes::Changed;
 use super::edits::{self, Edit, Origins};
 use super::proofs;
+use super::races::RaceTest;
 use super::standing::{JudgedCaveat, Standing, StandingJudge};
 use super::weakness::{Examiner, Repair};
 use crate::plans::settings::DEFAULT_REPLICAS;
@@ -282,7 +283,7 @@ fn counted_harms(answers: &CaseAnswers, inquiry: &Inquiry<'_>) -> Result<Vec<Cou
     let may_lose = |key: &HarmKey| key.damage.weight == Weight::Allowed && key.damage.harm == Harm::Loss;
     let expendable =
         BTreeSet::from_iter(minimal.iter().filter(|(key, _)| may_lose(key)).map(|(key, _)| &key.subject));
-    let mut earlier_runs = proofs::EarlierRuns::default();
+    let mut races = RaceTest::default();
 
     let mut all = Vec::new();
     for (key, example) in minimal {
@@ -304,7 +305,7 @@ fn counted_harms(answers: &CaseAnswers, inquiry: &Inquiry<'_>) -> Result<Vec<Cou
             (weight, Some(earlier)) => {
                 let is_worse =
                     earlier.is_worse(key, expendable.contains(&key.subject), &inquiry.search.source.document);
-                match is_worse && !earlier_runs.show(earlier, key, example, inquiry)? {
+                match is_worse && races.is_new(earlier, key, example, inquiry)? {
                     true => Some(failure),
                     false => (weight == Weight::Unmet).then_some(Verdict::Undecided),
                 }

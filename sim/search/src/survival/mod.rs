@@ -23,6 +23,7 @@ pub mod json;
 pub mod lines;
 mod proofs;
 mod qualifications;
+mod races;
 pub mod report;
 mod standing;
 pub mod table;

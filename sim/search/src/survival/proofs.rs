@@ -28,8 +28,6 @@ const MAX_FINDINGS: usize = 20;
 const MAX_PLANS: usize = 6;
 /// The most changes that are undone, each in a run of its own.
 const MAX_DIFFERENCES: usize = 16;
-/// The seeds with which a plan runs on the earlier version, if its harm may be the outcome of a race.
-const EARLIER_SEEDS: u64 = 4;
 
 pub(super) fn add(
     findings: &mut Vec<Finding>,
@@ -52,7 +50,7 @@ pub(super) fn add(
 }
 
 /// Runs the plan of an example in another search, or at another scale. Returns it if it does the harm to the subject there.
-fn replay(
+pub(super) fn replay(
     search: &PlanSearch,
     scale: Scale,
     (subject, harm): (&Subject, &Harm),
@@ -66,7 +64,7 @@ fn replay(
 }
 
 /// Returns `None` for a document that is no valid scenario, as after a change that needs another.
-fn search_of_document(
+pub(super) fn search_of_document(
     document: &Value,
     seed: u64,
     options: &SearchOptions,
@@ -159,59 +157,6 @@ fn merge_invariants(findings: &mut Vec<Finding>) {
             let own = findings.remove(index);
             findings[other - usize::from(other > index)].adopt(own);
         }
-    }
-}
-
-/// Runs of the earlier version. Its own search may have missed a harm by chance, or have merged the state that leads to it.
-#[derive(Default)]
-pub(super) struct EarlierRuns {
-    searches: BTreeMap<u64, Option<PlanSearch>>,
-    /// Equal subjects share their example.
-    known: BTreeMap<(u64, HarmKey), bool>,
-}
-
-impl EarlierRuns {
-    /// Returns true if the plan of an example does its harm to the earlier version too.
-    pub(super) fn show(
-        &mut self,
-        earlier: &Earlier,
-        key: &HarmKey,
-        example: &Example,
-        inquiry: &Inquiry<'_>,
-    ) -> Result<bool, SearchError> {
-        if !earlier.has(&key.subject) || pool::interrupted() {
-            return Ok(false);
-        }
-        let harm = &key.damage.harm;
-        let origin = (inquiry.search_of)(example.tried.summary.seed)?;
-        let is_chance = !matches!(harm, Harm::Stop | Harm::NeverWorks) && origin.can_clone();
-        let scale = Scale::of_plans(example.faults());
-
-        for offset in 0..if is_chance { EARLIER_SEEDS } else { 1 } {
-            let seed = origin.seed.wrapping_add(offset);
-            // An invariant that has only been renamed is no regression.
-            let build = || {
-                let mut checked = earlier.scenario.clone();
-                checked["invariants"] =
-                    origin.source.document.get("invariants").cloned().unwrap_or(Value::Array(Vec::new()));
-                [&checked, &earlier.scenario]
-                    .into_iter()
-                    .find_map(|it| search_of_document(it, seed, &origin.options, inquiry))
-            };
-            let Some(search) = self.searches.entry(seed).or_insert_with(build) else { break };
-
-            // The topic that is equal to this one now need not have been so before.
-            let subject = search.simulated_for(&key.subject);
-            let run = (seed, HarmKey { subject: subject.clone(), ..key.clone() });
-            if !self.known.contains_key(&run) {
-                let replayed = replay(search, scale, (&subject, harm), example, inquiry)?;
-                self.known.insert(run.clone(), replayed.is_some());
-            }
-            if self.known[&run] {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 }
 
