@@ -235,7 +235,7 @@ fn leader_dies_while_a_follower_in_its_isr_lags() {
     let search = try_search(&document, &options).unwrap();
     let plans = Vec::from_iter(results(&search, 2, (1, 1)).map(|it| it.plan.description));
 
-    let start = "cut broker-2 off from the other brokers; after 1375ms, while it lags, kill broker-1;";
+    let start = "cut broker-2 off from the other brokers; once it lacks a write to orders-0, kill broker-1;";
     assert!(plans.iter().any(|plan| plan.starts_with(start)), "{plans:#?}");
     assert!(plans.iter().all(|plan| plan.starts_with("cut broker-2")), "{plans:#?}");
 }

@@ -77,10 +77,12 @@ pub fn copied(partition: &PartitionKey, timing: &Timing) -> Moment {
     moment(MomentKind::Copied, "", phrase, vec![wait(false), wait(true)])
 }
 
-/// Returns the moment at which each producer has written since a cut.
-pub fn lagging(timing: &Timing) -> Moment {
-    let time = Duration(timing.quiet.0 - timing.grace.0.min(timing.quiet.0));
-    moment(MomentKind::Lagging, "", format!("after {time}, while it lags"), vec![Action::Wait(time).into()])
+/// Returns the moment at which the next write to a partition has reached all followers that are not cut off.
+pub fn lagging(partition: &PartitionKey, timing: &Timing) -> Moment {
+    let written = timing.wait_for(Until::SameLog { partition: name(partition), is_same: false });
+    let copied = Action::Wait(Duration(timing.spreading.0 / ARRIVAL_SHARE));
+    let phrase = format!("once it lacks a write to {}", name(partition));
+    moment(MomentKind::Lagging, "", phrase, vec![written.into(), copied.into()])
 }
 
 /// Returns the moments of these kinds among the milestones of a wait, in order.

@@ -18,7 +18,7 @@ use super::options::{MomentKind, SearchOptions};
 use super::probes::{Probes, group_of, output_of};
 use super::reduce::{self, Scale};
 use super::settled::{Reach, has_waiting_client};
-use super::snapshot::Snapshot;
+use super::snapshot::{Partition, Snapshot};
 use super::state_key::{self, Future, Visited};
 use super::subjects::{Subject, Subjects};
 use super::targets::{Targets, Traffic};
@@ -207,16 +207,8 @@ impl Tree {
         let mut settled = self.settle(branch)?;
         let mut all = vec![branch.at(moments::at_once())];
 
-        let follows_cut = branch.last_action == LastAction::Fault
-            && branch.aims().next_back().is_some_and(|aim| aim.kind == FaultKind::Cut);
-        if follows_cut && kinds.contains(&MomentKind::Lagging) {
-            let mut lagging = branch.at(moments::lagging(self.timing()));
-            let state = self.executor.visit(&mut lagging)?;
-            all.extend(
-                state
-                    .filter(|it| it.partitions.values().any(|it| it.has_lagging_follower()))
-                    .map(|_| lagging),
-            );
+        if kinds.contains(&MomentKind::Lagging) {
+            all.extend(self.at_lag(branch, traffic)?);
         }
 
         if kinds.iter().any(|kind| kind.is_milestone()) {
@@ -238,6 +230,29 @@ impl Tree {
         all.extend(writes);
         all.retain(|it| kinds.contains(&it.moment()));
         Ok(all)
+    }
+
+    /// Returns the moment at which a follower lags, if the last action has cut one off.
+    fn at_lag(&self, branch: &Branch, traffic: &Traffic) -> Result<Option<Branch>, SearchError> {
+        let is_cut =
+            |(aim, _): &&(Arc<Aim>, _)| aim.kind == FaultKind::Cut && branch.last_action == LastAction::Fault;
+        let Some((cut, before)) = branch.faults.last().filter(is_cut) else { return Ok(None) };
+        let Some(node) = self.base().scenario.cluster.nodes.iter().find(|node| node.name == cut.target)
+        else {
+            return Ok(None);
+        };
+
+        let follows = |it: &Partition| it.state.leader != node.id && it.state.isr.contains(&node.id);
+        let Some(key) =
+            traffic.partitions.iter().find(|key| before.partitions.get(*key).is_some_and(follows))
+        else {
+            return Ok(None);
+        };
+        let mut lagging = branch.at(moments::lagging(key, self.timing()));
+        let state = self.executor.visit(&mut lagging)?;
+        Ok(state
+            .filter(|it| it.partitions.get(key).is_some_and(Partition::has_lagging_follower))
+            .map(|_| lagging))
     }
 
     /// Returns the moments within the next writes, if one is replicated. The probes' writes cannot be harmed there.
@@ -307,7 +322,7 @@ impl Tree {
             MomentKind::AtOnce => all.retain(|aim| !self.has_other_order(branch, aim)),
             // A write is at risk only while its leader fails.
             moment @ (MomentKind::Appended | MomentKind::Copied | MomentKind::Lagging) => {
-                let is_written = |(key, it): &(&_, &super::snapshot::Partition)| match moment {
+                let is_written = |(key, it): &(&_, &Partition)| match moment {
                     MomentKind::Appended => it.has_uncopied_write(),
                     MomentKind::Lagging => it.has_lagging_follower(),
                     _ => it.log_end() > it.high_watermark && self.traffic.is_busy(key),
