@@ -118,6 +118,12 @@ fn deployment_files_are_compared_with_those_of_an_earlier_checkout() {
     let line = 1 + KAFKA.lines().position(|line| line.contains(SOUND)).unwrap();
     project.write("deploy/kafka.yaml", &KAFKA.replace(SOUND, "partitions: 3, replicas: 2"));
     audit().assert(1, &[&format!("--> deploy/kafka.yaml:{line} "), "1 regression"]);
+
+    // Below `../old`, this path would lead to the new file too.
+    let mut from_base =
+        project.command("audit ../deploy/kafka.yaml --faults kill --against ../old".split(' '));
+    project.write("old/kafka.yaml", KAFKA);
+    Printed::from(from_base.current_dir(project.path("base")).output().unwrap()).assert(1, &["1 regression"]);
 }
 
 /// Compares two changes of [`old`] by kills.
@@ -156,6 +162,14 @@ fn no_old_weakness_and_no_other_allowance_excuses_a_regression() {
         allow(it, json!(["lost-write", { "duplicate": "cache" }]));
     };
     compare(|it| allow(it, json!(["lost-write"])), after, "").assert(3, &["topic orders now loses"]);
+    let scoped =
+        |topics: &[&str]| Value::from_iter(topics.iter().map(|topic| json!({ "lost-write": topic })));
+    let for_another = |it: &mut Value| {
+        weaken_shop(it);
+        allow(it, scoped(&["orders", "cache"]));
+    };
+    compare(|it| allow(it, scoped(&["orders"])), for_another, "").assert(3, &["topic orders now loses"]);
+
     let meant = |it: &mut Value| {
         weaken_shop(it);
         allow(it, json!(["lost-write", "duplicate", "nonmonotonic-send"]));
@@ -233,6 +247,33 @@ fn a_race_that_the_earlier_search_has_missed_is_no_regression() {
 
     project.write("lucky.json", &lucky.stdout);
     search(&format!("--seed {seed} --against lucky.json")).assert(0, &["2+ -> 1", "no regression"]);
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_swarm_is_compared_with_the_values_of_each_seed() {
+    let swarm = |it: &mut Value| it["swarm"] = json!({ "/topics/0/config/min.insync.replicas": [2, 1] });
+    let project = project(swarm);
+    let options =
+        "--max-faults 2 --faults cut,wipe --moments isr --repairs at_once --seeds 1..4 --against old.json";
+    project.highwater(&format!("sweep new.json {options}")).assert(3, &["topic orders now loses"]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_change_of_a_program_is_a_regression() {
+    let mut scenario = old();
+    scenario["clients"]["app"] = json!({ "program": { "command": ["bash", "app.sh"], "restart": "1s" } });
+    scenario["invariants"] =
+        json!([{ "name": "no restart", "always": { "client": "app", "starts": { "at_most": 1 } } }]);
+    let project = Project::with(&[]);
+    for (folder, script) in [("old", "sleep 100000"), ("new", "sleep 5; exit 1")] {
+        project.write(&format!("{folder}/s.json"), &scenario.to_string());
+        project.write(&format!("{folder}/app.sh"), script);
+    }
+    let options = "--max-faults 1 --faults request_drop --allow-programs --against old/s.json";
+    project.highwater(&format!("sweep new/s.json {options}")).assert(3, &["no restart"]);
 }
 
 #[test]

@@ -270,6 +270,19 @@ fn lines_without_subjects_are_still_merged() {
 }
 
 #[test]
+#[ignore = "slow: cargo slow-tests"]
+fn the_loss_of_the_metadata_hides_no_broken_invariant() {
+    let mut scenario = orders();
+    scenario["cluster"] = json!({ "brokers": 1, "controllers": "combined" });
+    scenario["topics"][0]["replication_factor"] = 1.into();
+    scenario["invariants"] = json!([{ "name": "up", "always": { "node": "brokers", "state": "running" } }]);
+    let project = Project::with(&[("orders.json", scenario)]);
+    let document =
+        document_of(&project, "sweep orders.json --max-faults 1 --faults wipe --repairs settled", 3);
+    assert_eq!(answers(&document, "invariant")[0]["fails_with"], 1);
+}
+
+#[test]
 fn options_that_would_have_no_effect_are_refused() {
     let mut idle = orders();
     idle["clients"]["shop"]["producer"]["count"] = 1.into();

@@ -1,6 +1,6 @@
 //! `highwater audit`: the search of plans for a cluster as its files describe it, without a scenario's steps.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use account::Verdict;
 use clap::Args;
@@ -135,8 +135,11 @@ fn run(args: &AuditArgs) -> Result<u8, String> {
 
 /// Returns the earlier version of the named files. A folder that has all of them is the root of an earlier checkout.
 fn earlier_files(files: &[PathBuf], earlier: &Path) -> Vec<PathBuf> {
+    // With `..`, the path could lead back to the new version.
+    let stays_inside =
+        |path: &PathBuf| path.components().all(|it| matches!(it, Component::Normal(_) | Component::CurDir));
     let below = Vec::from_iter(files.iter().map(|path| earlier.join(path)));
-    let is_checkout = files.iter().all(|path| path.is_relative()) && below.iter().all(|path| path.exists());
+    let is_checkout = files.iter().all(stays_inside) && below.iter().all(|path| path.exists());
     if is_checkout { below } else { vec![earlier.to_owned()] }
 }
 

@@ -285,9 +285,10 @@ fn replace(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
     let mut hidden = Cow::Borrowed(text);
     for range in ranges.into_iter().rev() {
         let before = text[..range.start].trim_end();
-        let is_in_list =
-            (before.ends_with("\",") || before.ends_with("\": [")) && is_number(&text[range.clone()]);
-        let is_bare_json = before.ends_with("\":") || is_in_list;
+        // An escaped quote belongs to JSON inside a string, which a bare quote would end.
+        let follows = |end: &str| before.strip_suffix(end).is_some_and(|rest| !rest.ends_with('\\'));
+        let is_in_list = (follows("\",") || follows("\": [")) && is_number(&text[range.clone()]);
+        let is_bare_json = follows("\":") || is_in_list;
         hidden.to_mut().replace_range(range, if is_bare_json { "\"[hidden]\"" } else { HIDDEN });
     }
     hidden
@@ -429,6 +430,13 @@ mod tests {
         ] {
             assert_eq!(hide(text), expected.replace('*', HIDDEN));
         }
+    }
+
+    #[test]
+    fn json_inside_a_string_stays_a_string() {
+        let text = serde_json::json!({ "value": r#"{"password": 1234}"# }).to_string();
+        let hidden: serde_json::Value = serde_json::from_str(&hide(&text)).unwrap();
+        assert!(!hidden["value"].as_str().unwrap().contains("1234"), "{hidden}");
     }
 
     #[test]

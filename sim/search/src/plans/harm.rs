@@ -386,6 +386,9 @@ impl Judge<'_> {
     /// Replaces all harm by that of the cluster, if the nodes that are gone were all that it had. As the worst harm of every
     /// topic and group, it would hide their own weaknesses.
     fn blame_lost_nodes(&mut self, report: &RunReport) {
+        if report.verdict == Verdict::Crash {
+            return;
+        }
         let scenario = &self.tree.base().scenario;
         let nodes = &scenario.cluster.nodes;
         let lost_metadata =
@@ -424,7 +427,20 @@ impl Judge<'_> {
         let weight = if is_by_kafkas_rules && weight == Weight::Bug { Weight::Forbidden } else { weight };
         let is_allowed_loss = damages().any(|it| it.harm == Harm::Loss) && weight > Weight::Undecided;
         let weight = if is_allowed_loss { Weight::Allowed } else { weight.min(Weight::Unchecked) };
-        self.impacts.clear();
+
+        // The user has asked about these, so they must not seem to be survived.
+        let is_audit = self.tree.options.is_audit();
+        let is_asked =
+            |it: &Damage| matches!(it.harm, Harm::Invariant(_)) || it.harm == Harm::Duplicate && !is_audit;
+        for impact in self.impacts.values_mut() {
+            let damages = impact
+                .damages
+                .drain(..)
+                .filter(is_asked)
+                .map(|it| Damage { weight: it.weight.max(weight.min(Weight::Forbidden)), ..it });
+            *impact = Impact { damages: damages.collect(), ..Impact::default() };
+        }
+        self.impacts.retain(|_, impact| !impact.damages.is_empty());
         let impact = self.add(Subject::Cluster, Harm::Loss, weight);
         (impact.lost, impact.failure) = (lost, Some(reason));
     }

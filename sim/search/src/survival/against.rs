@@ -105,9 +105,7 @@ impl Earlier {
         let is_allowed = key.damage.weight == Weight::Allowed;
         if self.has(&key.subject) {
             // A change that allows a harm means to. What was allowed before says nothing about a new way to it.
-            let before = entries_on(harm, &self.scenario);
-            let is_meant =
-                is_allowed && entries_on(harm, document).iter().any(|entry| !before.contains(entry));
+            let is_meant = is_allowed && allows(document, key) && !allows(&self.scenario, key);
             return !is_meant && !had_it(&key.subject);
         }
         let is_allowed = is_allowed || may_lose && key.damage.weight == Weight::Unchecked;
@@ -124,11 +122,15 @@ impl Earlier {
     }
 }
 
-/// Returns the entries of `finally.violations` that name the checker of a harm.
-fn entries_on(harm: &Harm, document: &Value) -> Vec<Value> {
+/// Returns true if an entry of `finally.violations` allows this harm to this subject.
+fn allows(document: &Value, key: &HarmKey) -> bool {
+    let Some(checker) = key.damage.harm.checker() else { return false };
+    let is_own =
+        |scope: &Value| matches!(&key.subject, Subject::Topic(name) | Subject::Group(name) if scope == name);
     let mut allowed = document.pointer("/finally/violations/allow").cloned().unwrap_or_default();
-    let names_it = |entry: &&Value| harm.checker().is_some_and(|checker| entry.to_string().contains(checker));
-    list(&mut allowed).iter().filter(names_it).cloned().collect()
+    list(&mut allowed)
+        .iter()
+        .any(|entry| entry == checker || entry["name"] == checker || is_own(&entry[checker]))
 }
 
 /// Returns true if `harm` is no worse than `known`. An outage that ends by itself is less than one that does not.

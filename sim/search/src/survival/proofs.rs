@@ -167,14 +167,17 @@ fn blame_changes(
     earlier: &Earlier,
     inquiry: &Inquiry<'_>,
 ) -> Result<(), SearchError> {
-    let source = &inquiry.search.source;
-    // A new password is never the cause, and must not be printed.
-    let [old, new] = [&earlier.scenario, &source.document].map(|document| source.without_secrets(document));
-    let all = differences::between(&old, &new);
     let mut searches = BTreeMap::new();
 
     for finding in findings.iter_mut().filter(|it| it.is_open()).take(MAX_FINDINGS) {
         let CountedHarm { key, example, .. } = finding.gravest().clone();
+        let seed = example.tried.summary.seed;
+        let source = &(inquiry.search_of)(seed)?.source;
+        // A new password is never the cause, and must not be printed.
+        let [old, new] =
+            [&earlier.scenario, &source.document].map(|document| source.without_secrets(document));
+        let all = differences::between(&old, &new);
+
         let is_far = |it: &Difference| match &key.subject {
             Subject::Topic(name) => it.path[0] == "topics" && it.path[1] != *name,
             _ => it.path[0] != "cluster",
@@ -183,7 +186,6 @@ fn blame_changes(
         suspects.sort_by_key(|(_, difference)| is_far(difference));
 
         for (index, difference) in suspects.into_iter().take(MAX_DIFFERENCES) {
-            let seed = example.tried.summary.seed;
             let build = || search_of_document(&difference.undo(&new), seed, &inquiry.search.options, inquiry);
             let Some(search) = searches.entry((index, seed)).or_insert_with(build) else { continue };
             // A topic that has become equal to another is not simulated, and so would seem to be unharmed.

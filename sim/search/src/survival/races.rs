@@ -20,12 +20,18 @@ const CONCLUSIVE_REPEATS: u32 = 5;
 /// With fewer repeats, the earlier version has most likely been lucky.
 const LEAST_REPEATS: u32 = 3;
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Version {
+    drawn_by: u64,
+    seed: u64,
+    is_earlier: bool,
+}
+
 #[derive(Default)]
 pub(super) struct RaceTest {
-    /// By seed, and by whether they are of the earlier version.
-    searches: BTreeMap<(u64, bool), Option<PlanSearch>>,
+    searches: BTreeMap<Version, Option<PlanSearch>>,
     /// Equal subjects share their example, and so their runs.
-    runs: BTreeMap<(u64, bool, Subject, HarmKey), bool>,
+    runs: BTreeMap<(Version, Subject, HarmKey), bool>,
     /// Further ways to these harms add nothing to the verdict.
     proven: BTreeSet<(Subject, Harm)>,
 }
@@ -39,10 +45,19 @@ impl RaceTest {
         example: &Example,
         inquiry: &Inquiry<'_>,
     ) -> Result<bool, SearchError> {
+        // The earlier version of a program is not at hand: a run would start the new one.
+        let has_programs = inquiry.search.source.scenario.programs().next().is_some();
         let harm = (key.subject.clone(), key.damage.harm.clone());
-        if !earlier.has(&key.subject) || self.proven.contains(&harm) || pool::interrupted() {
+        if has_programs || self.proven.contains(&harm) || pool::interrupted() {
             return Ok(true);
         }
+
+        // A new subject has the races of an equal old one, unless that is known to be weak.
+        let of_twin = HarmKey { subject: example.simulated.clone(), ..key.clone() };
+        let is_old = earlier.has(&key.subject);
+        let has_twin = earlier.has(&of_twin.subject)
+            && earlier.is_worse(&of_twin, false, &inquiry.search.source.document);
+        let key = if !is_old && has_twin { &of_twin } else { key };
 
         // Only the core has the same roles on the same brokers with each seed, so only its plans can be expected to repeat.
         let is_chance = !matches!(harm.1, Harm::Stop | Harm::NeverWorks) && inquiry.search.can_clone();
@@ -58,7 +73,7 @@ impl RaceTest {
         let mut repeats = 0;
         for offset in 0..seeds {
             let seed = example.tried.summary.seed.wrapping_add(offset);
-            if self.does_harm(Some(earlier), seed, key, example, inquiry)? {
+            if earlier.has(&key.subject) && self.does_harm(Some(earlier), seed, key, example, inquiry)? {
                 return Ok(false);
             }
             repeats +=
@@ -82,7 +97,9 @@ impl RaceTest {
         example: &Example,
         inquiry: &Inquiry<'_>,
     ) -> Result<bool, SearchError> {
-        let new = &inquiry.search.source.document;
+        // With a swarm, each seed has a document of its own.
+        let origin = (inquiry.search_of)(example.tried.summary.seed)?;
+        let new = &origin.source.document;
         let search_of =
             |document: &Value| search_of_document(document, seed, &inquiry.search.options, inquiry);
         let build = || {
@@ -92,18 +109,14 @@ impl RaceTest {
             checked["invariants"] = new.get("invariants").cloned().unwrap_or(json!([]));
             search_of(&checked).or_else(|| search_of(&earlier.scenario))
         };
-        let Some(search) = self.searches.entry((seed, earlier.is_some())).or_insert_with(build) else {
+        let version = Version { drawn_by: origin.seed, seed, is_earlier: earlier.is_some() };
+        let Some(search) = self.searches.entry(version).or_insert_with(build) else {
             return Ok(false);
         };
 
         // The topic that is equal to this one now need not have been so before.
         let subject = search.simulated_for(&key.subject);
-        let run = (
-            seed,
-            earlier.is_some(),
-            subject.clone(),
-            HarmKey { subject: example.simulated.clone(), ..key.clone() },
-        );
+        let run = (version, subject.clone(), HarmKey { subject: example.simulated.clone(), ..key.clone() });
         if !self.runs.contains_key(&run) {
             let scale = Scale::of_plans(example.faults());
             let replayed = replay(search, scale, (&subject, &key.damage.harm), example, inquiry)?;

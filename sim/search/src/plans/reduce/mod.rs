@@ -131,7 +131,10 @@ impl Reduction {
             || group_of(&client.kind).is_some_and(|group| names.has(group))
         {
             true => format!("{:?}", client.name),
-            false => definition_of(&self.base.document["clients"][&client.name], self.is_thin),
+            false => definition_of(
+                &self.base.document["clients"][&client.name],
+                self.is_thin && !needs::can_reorder(client),
+            ),
         };
         Selection::of(scenario, of_topics, scenario.clients.iter().map(of_client).collect())
     }
