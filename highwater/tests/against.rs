@@ -252,10 +252,11 @@ fn a_race_that_the_earlier_search_has_missed_is_no_regression() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_swarm_is_compared_with_the_values_of_each_seed() {
+    // Seed 6 draws 2, and seed 7 draws 1.
     let swarm = |it: &mut Value| it["swarm"] = json!({ "/topics/0/config/min.insync.replicas": [2, 1] });
     let project = project(swarm);
     let options =
-        "--max-faults 2 --faults cut,wipe --moments isr --repairs at_once --seeds 1..4 --against old.json";
+        "--max-faults 2 --faults cut,wipe --moments isr --repairs at_once --seeds 6..7 --against old.json";
     project.highwater(&format!("sweep new.json {options}")).assert(3, &["topic orders now loses"]);
 }
 
