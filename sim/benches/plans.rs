@@ -81,10 +81,13 @@ fn search(document: &Value, max_faults: u32, shards: u64) -> (u64, f64) {
     for faults in 0..=max_faults {
         let shards = if faults == max_faults { shards } else { 1 };
         let level = search.level(faults, (1, shards), &|| false).unwrap();
-        let batches = (0..level.batches()).map(|position| level.run(position, &|| false).unwrap());
-        plans += shards * batches.map(|batch| batch.results.len() as u64).sum::<u64>();
-        seconds +=
-            shards as f64 * std::mem::replace(&mut started, ProcessTime::now()).elapsed().as_secs_f64();
+        for position in 0..level.batches() {
+            // The first batch includes what a shard prepares for all.
+            let weight = if position == 0 { 1 } else { shards };
+            plans += weight * level.run(position, &|| false).unwrap().results.len() as u64;
+            seconds +=
+                weight as f64 * std::mem::replace(&mut started, ProcessTime::now()).elapsed().as_secs_f64();
+        }
     }
     (plans, seconds)
 }

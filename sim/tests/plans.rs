@@ -242,6 +242,17 @@ fn leader_dies_while_a_follower_in_its_isr_lags() {
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
+fn shards_of_three_faults_have_the_plans_of_the_whole() {
+    let search = kills(&orders());
+    let plans = |shard| Vec::from_iter(results(&search, 3, shard).map(|it| it.plan.description));
+    let [mut whole, mut sharded] = [plans((1, 1)), [plans((1, 2)), plans((2, 2))].concat()];
+    whole.sort();
+    sharded.sort();
+    assert!(whole.len() > 10 && whole == sharded, "{whole:#?} {sharded:#?}");
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
 fn client_dies_between_its_commit_and_its_work() {
     let missed = |commit: &str| {
         let mut document = orders();

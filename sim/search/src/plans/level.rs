@@ -1,8 +1,9 @@
 //! Divides the plans with one number of faults into batches, for the threads and the shards of a sweep.
 //!
 //! A batch is a subtree: the plans with one fault, or with the same first two faults. Every shard finds the states after the
-//! first fault, which are few, and so all number the batches alike. Below them, states are merged only within a batch. So
-//! neither the number of threads nor that of shards changes which plans there are.
+//! first fault, which are few, and so all number the batches alike. From three faults on, a shard that has a batch also finds
+//! the states after the second, each of which belongs to the first batch that reaches it. Below those, states are merged only
+//! within a batch. So neither the number of threads nor that of shards changes which plans there are.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -20,7 +21,10 @@ use super::tree::Tree;
 /// to nine nodes. They only serve the estimate.
 const ENDINGS: [f64; 3] = [1.0, 1.2, 2.1];
 /// The share of the states after two faults that are new, measured in the same way.
-const NEW_STATES: f64 = 0.4;
+const NEW_STATES: f64 = 0.7;
+
+/// The faults that the plans of a batch share.
+const PAIR: usize = 2;
 
 /// Returns true once the work should end.
 pub type ShouldStop<'a> = &'a (dyn Fn() -> bool + Sync);
@@ -38,6 +42,15 @@ struct Fork {
     branch: Branch,
     state: Option<Arc<Snapshot>>,
     faults: Vec<Aim>,
+}
+
+impl Fork {
+    /// Returns a branch for each of the selected faults.
+    fn struck(&self, tree: &Tree, selects: impl Fn(&Aim) -> bool) -> Vec<Branch> {
+        let Some(state) = &self.state else { return Vec::new() };
+        let aims = self.faults.iter().filter(|aim| selects(aim));
+        aims.map(|aim| self.branch.with_fault(aim.clone(), state, tree.base())).collect()
+    }
 }
 
 /// The distinct states after one fault.
@@ -166,6 +179,8 @@ pub struct Level {
     subtrees: Vec<Subtree>,
     frontier: Option<Arc<Frontier>>,
     warm: Mutex<BTreeMap<usize, WarmForks>>,
+    /// The batch that searches on from each state after two faults.
+    owners: OnceLock<Result<BTreeMap<u128, usize>, SearchError>>,
 }
 
 impl Level {
@@ -194,7 +209,16 @@ impl Level {
             seconds.sort_by_key(|aim| aim.kind);
             subtrees.extend(seconds.into_iter().map(|aim| Subtree::Pair(first, aim.clone())));
         }
-        Ok(Level { tree, case, faults, shard, subtrees, frontier, warm: Mutex::default() })
+        Ok(Level {
+            tree,
+            case,
+            faults,
+            shard,
+            subtrees,
+            frontier,
+            warm: Mutex::default(),
+            owners: OnceLock::new(),
+        })
     }
 
     /// Returns the number of this shard's batches.
@@ -235,6 +259,15 @@ impl Level {
             }
             Subtree::Endings(branch) => walk.descend(branch.clone())?,
             Subtree::Pair(first, second) => {
+                if self.faults > PAIR && self.tree.looks_into_runs() {
+                    let owners = self
+                        .owners
+                        .get_or_init(|| self.find_owners(should_stop))
+                        .as_ref()
+                        .map_err(Clone::clone)?;
+                    let of_others = owners.iter().filter(|(_, owner)| **owner != number as usize);
+                    of_others.for_each(|(key, _)| _ = walk.visited.is_new(*key, PAIR));
+                }
                 let warm = self.warm_forks(*first);
                 for fork in warm.get_or_init(|| self.warm_up(*first)).as_ref().map_err(Clone::clone)? {
                     walk.strike(fork, |aim| aim.is_like(second))?;
@@ -242,6 +275,22 @@ impl Level {
             }
         }
         Ok(Batch { number, results: walk.results })
+    }
+
+    fn find_owners(&self, should_stop: ShouldStop<'_>) -> Result<BTreeMap<u128, usize>, SearchError> {
+        let mut visited = self.frontier.as_ref().expect("a pair is in a frontier").visited.clone();
+        let mut owners = BTreeMap::new();
+        for (number, subtree) in self.subtrees.iter().enumerate() {
+            let Subtree::Pair(first, second) = subtree else { continue };
+            let warm = self.warm_forks(*first);
+            for fork in warm.get_or_init(|| self.warm_up(*first)).as_ref().map_err(Clone::clone)? {
+                for branch in fork.struck(&self.tree, |aim| aim.is_like(second)) {
+                    add_forks(&self.tree, branch, self.faults, &mut visited, &mut Vec::new(), should_stop)?;
+                }
+            }
+            visited.keys_after(PAIR).for_each(|key| _ = owners.entry(key).or_insert(number));
+        }
+        Ok(owners)
     }
 
     /// Batches begin in their order, so only the latest first faults are still needed.
@@ -288,11 +337,7 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn strike(&mut self, fork: &Fork, selects: impl Fn(&Aim) -> bool) -> Result<(), SearchError> {
-        let Some(state) = &fork.state else { return Ok(()) };
-        let mut aims = fork.faults.iter().filter(|aim| selects(aim));
-        aims.try_for_each(|aim| {
-            self.descend(fork.branch.with_fault(aim.clone(), state, self.level.tree.base()))
-        })
+        fork.struck(&self.level.tree, selects).into_iter().try_for_each(|branch| self.descend(branch))
     }
 
     /// Runs all plans that follow a branch whose last action is a fault.

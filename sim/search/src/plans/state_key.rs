@@ -31,6 +31,11 @@ impl Visited {
         *known = faults.min(*known);
         is_new
     }
+
+    /// Returns the states that need exactly that many faults.
+    pub fn keys_after(&self, faults: usize) -> impl Iterator<Item = u128> {
+        self.0.iter().filter(move |(_, fewest)| **fewest == faults).map(|(key, _)| *key)
+    }
 }
 
 /// What follows a state.

@@ -105,7 +105,7 @@ impl Tree {
         Targets { base, scenario: &base.scenario, probes, traffic: &self.traffic, branch, state }
     }
 
-    fn looks_into_runs(&self) -> bool {
+    pub fn looks_into_runs(&self) -> bool {
         self.options.shortcuts && self.executor.clones
     }
 
