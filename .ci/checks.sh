@@ -213,7 +213,7 @@ check causes-full 20 "checked python" "
   tests/judge_of_causes/judge $checked --failures 100"
 check plans-full 25 "checked python" "
   $judge_plans predictions --jobs 2
-  $judge_plans shortcuts one-replica two-racks --jobs 2
+  $judge_plans shortcuts one-replica two-racks acks-0 --jobs 2
   $judge_plans division two-racks two-replicas-acks-1"
 check sweeps-full 15 checked ".ci/sweeps $checked 10"
 

@@ -63,6 +63,11 @@ impl<'a> Reach<'a> {
         self.leader.filter(|leader| self.has_majority(*leader))
     }
 
+    /// Returns true if a controller is active, and reaches a broker.
+    pub fn has_controller(&self) -> bool {
+        self.active_controller().is_some() && self.uninformed_broker().is_none()
+    }
+
     fn name(&self, id: i32) -> &str {
         let node = self.view.runner.scenario.cluster.nodes.iter().find(|node| node.id == id);
         node.map_or("a broker", |node| &node.name)

@@ -31,6 +31,8 @@ pub struct Timing {
     pub is_patient: bool,
     /// The time in which nodes and clients learn of a change, and act on it.
     pub spreading: Duration,
+    /// `broker.session.timeout.ms`.
+    pub session: Duration,
     /// The longest grace of an invariant. A plan lasts that much longer than its recovery, so that each is decided.
     pub grace: Duration,
 }
@@ -58,6 +60,7 @@ impl Timing {
             quiet: Duration((spreading + interval).saturating_add(grace.0)),
             is_patient: patience > 0 || grace.0 > 0,
             spreading: Duration(spreading),
+            session: Duration(session * MILLISECOND),
             grace: Duration(grace.0.min(MAX_SETTLING)),
         }
     }

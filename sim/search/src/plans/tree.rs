@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use scenario::Duration;
 use scenario::fault::{Action, FaultKind};
+use sim::observer::milestones::Milestone;
 use sim::runner::environment::view::SimView;
 
 use super::aim::Aim;
@@ -114,15 +115,25 @@ impl Tree {
         let timing = *self.timing();
         let (subjects, traffic, is_patient) =
             (self.subjects.clone(), self.traffic.clone(), branch.is_patient);
+        // Brokers back off from a silent controller for ever longer, so it may fence them a session after its return.
+        let is_silent = |aim: &Aim| !aim.nodes.is_empty() && !aim.is_noticed_at_once();
+        let (is_silent, was_silent) =
+            (branch.faults_in_effect().any(is_silent), branch.aims().any(is_silent));
         let is_over = move |view: &SimView<'_>, time: Duration| {
             let milestones =
                 &view.runner.observer.milestones.as_ref().expect("a search records milestones").0;
             let is_recent = |(at, _): &(world::SimTime, _)| view.world.now().since(*at).0 < timing.quiet.0;
+            let is_new_controller = |(at, it): &(world::SimTime, Milestone)| {
+                matches!(it, Milestone::ControllerElected)
+                    && view.world.now().since(*at).0 < timing.session.0 + timing.spreading.0
+            };
             time >= timing.settling
                 || time >= timing.quiet
                     && !milestones.last().is_some_and(is_recent)
+                    && !(was_silent && milestones.iter().any(is_new_controller))
                     && !has_waiting_client(view, &subjects, is_patient)
                     && !Reach::of(view).has_pending_timer(&traffic)
+                    && (!is_silent || Reach::of(view).has_controller())
         };
 
         // The timers of a held request, and those of a dead member of a group, are not visible from outside.
