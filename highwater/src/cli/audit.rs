@@ -303,7 +303,7 @@ fn replay(
         format!("error: {name} hits nothing with this seed\n  = help: try another, with --seed")
     })?;
 
-    // The run fails by itself for the gravest harm. On Apache Kafka, only the clients can tell what is down.
+    // The scenario gets a check for the worst harm, so that its run fails. A run on Apache Kafka is judged by its clients.
     let damages = replayed
         .result
         .impacts

@@ -11,7 +11,7 @@ const FILE_NAME: &str = "highwater-accepted.json";
 /// Names that no search reports, but that a stored file may have. Such an entry is listed as no longer occurring.
 const RETIRED_NAMES: [&str; 1] = ["chart-version"];
 
-/// What has chosen a cluster.
+/// The arguments that select a cluster.
 pub struct Choice<'a> {
     /// The files and folders that the user has named.
     pub files: &'a [PathBuf],

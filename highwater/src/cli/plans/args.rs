@@ -97,7 +97,9 @@ impl PlanArgs {
             ALL.into_iter().filter(|it| has(it) || has("all") || is_default && DEFAULT.contains(it)),
         );
 
-        let (depth, faults, shortcuts) = (self.max_faults?, faults.join(", "), !self.no_shortcuts);
+        let depth = self.max_faults?;
+        let faults = faults.join(", ");
+        let shortcuts = !self.no_shortcuts;
         let SearchOptions { mut moments, mut repairs, .. } = self.options(Entrance::Sweep);
         [&mut moments, &mut repairs]
             .into_iter()

@@ -58,7 +58,8 @@ fn save(request: &Request<'_>, report: &CaseReport, example: &mut CounterExample
     }
 
     let tried = &example.harm.example.tried;
-    let (case, input) = (&request.sweep.cases[tried.summary.case], request.files[tried.summary.case].input);
+    let case = &request.sweep.cases[tried.summary.case];
+    let input = request.files[tried.summary.case].input;
     let folder = folder.unwrap_or(Path::new(RESULTS_FOLDER));
     let path = write_scenario(folder, &name(request.sweep, tried), input, case, &example.text)?;
 
@@ -79,7 +80,8 @@ fn explain(
         return Ok(None);
     }
     let tried = &example.harm.example.tried;
-    let (seed, index) = (tried.summary.seed, tried.summary.case);
+    let seed = tried.summary.seed;
+    let index = tried.summary.case;
     let reproduce = example.reproduce.clone().expect("the example has been saved");
 
     let mut file =

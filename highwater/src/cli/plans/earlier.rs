@@ -61,7 +61,8 @@ fn stored_cases(request: &Request<'_>, path: &Path, result: &Value) -> Result<Ve
         cases.ok_or_else(|| refusal(path, "this result does not say what each kind of fault harms", HELP))?;
 
     // A harm that the earlier search could not find would seem to be new.
-    let (options, depth) = (request.options.identity(), request.plans.depth());
+    let options = request.options.identity();
+    let depth = request.plans.depth();
     for case in &cases {
         if case.options != options {
             let problem = format!("it is the result of `{}`, and this is `{options}`", case.options);
@@ -130,7 +131,7 @@ fn search_files(search: &Search<'_>, sweep: &Plan) -> Result<Vec<Earlier>, Strin
         survival: &mut survival,
     };
     match runner.run() {
-        // What has ended this search ends the next one before its first plan, so nothing is compared with half a result.
+        // The budget and ^C also stop the search of the new version, so it is never compared with a partial result.
         Ok(()) | Err(EarlyEnd::Stop(StopReason::OutOfTime | StopReason::Interrupted)) => {}
         Err(EarlyEnd::Stop(_)) => return Err("error: the output was closed".to_owned()),
         Err(EarlyEnd::System(message)) => return Err(message),

@@ -54,7 +54,8 @@ impl LevelRunner<'_> {
 
     /// Finishes each level in all cases and seeds before it begins the next.
     fn run_levels(&mut self) -> Result<(), EarlyEnd> {
-        let (sweep, request) = (self.searches.sweep, self.search.request);
+        let sweep = self.searches.sweep;
+        let request = self.search.request;
         let max_faults = self.survival.max_faults;
         // Estimating a deep level takes runs, which a search that may end before that level cannot spare.
         let is_cheap = self.searches.of_first_seed.iter().all(|search| search.can_clone());
@@ -141,7 +142,8 @@ impl LevelRunner<'_> {
 
     /// A batch of three faults can take minutes, so it has to look at the time itself.
     fn should_stop(&self) -> Result<impl Fn() -> bool + Send + Sync + use<>, EarlyEnd> {
-        let (budget, elapsed) = (self.remaining_budget()?, runner::stopwatch());
+        let budget = self.remaining_budget()?;
+        let elapsed = runner::stopwatch();
         Ok(move || pool::interrupted() || budget.is_some_and(|seconds| elapsed() >= seconds))
     }
 
