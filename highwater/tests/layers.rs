@@ -23,7 +23,7 @@ const LAYERS: &[&[&str]] = &[
     ],
     &["reports/account"],
     &["broker-core", "client"],
-    &["sim/guest", "sim/world", "sim/scenario", "sim/history", "sim/checkers", "sim/jepsen", "sim/story"],
+    &["sim/guest", "sim/world", "sim/scenario", "sim/checkers", "sim/history", "sim/jepsen", "sim/story"],
     &["sim", "sim/search"],
     &["reports", "page/embed"],
     &["addons/supervisor", "addons/services", "addons/apache"],
@@ -37,8 +37,6 @@ const LAYERS: &[&[&str]] = &[
 const EXCEPTIONS: &[(&str, &str)] = &[
     // The world itself starts and resumes the supervisor of a program.
     ("sim/world", "addons/supervisor"),
-    // Outages and the film read the checkers' evidence.
-    ("sim/history", "sim/checkers"),
     // A film contains parts of the document of `run --json`.
     ("sim/history", "reports"),
     // Sweeps, audits and the matrix render their own text, JSON and suites for CI.
