@@ -14,8 +14,14 @@ const MAX_PAGE_BYTES: usize = 1_000_000;
 pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) -> Result<String, String> {
     let film = outcome.film.as_ref().ok_or("error: the run was not filmed")?;
     let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
-    let about =
-        FilmMetadata { program: &version::build(), scenario: &drawn, text, set, report: &outcome.report };
+    let about = FilmMetadata {
+        program: &version::build(),
+        scenario: &drawn,
+        text,
+        set,
+        report: &outcome.report,
+        report_json: &reports::json::document(&outcome.report),
+    };
     Ok(story::film_to_json(film, &about))
 }
 

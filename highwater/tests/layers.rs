@@ -37,8 +37,6 @@ const LAYERS: &[&[&str]] = &[
 const EXCEPTIONS: &[(&str, &str)] = &[
     // The world itself starts and resumes the supervisor of a program.
     ("sim/world", "addons/supervisor"),
-    // A film contains parts of the document of `run --json`.
-    ("sim/history", "reports"),
     // Sweeps, audits and the matrix render their own text, JSON and suites for CI.
     ("sim/search", "reports"),
 ];

@@ -32,8 +32,12 @@ fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
     let (scenario, options) = (parse(document).unwrap(), RunOptions::of_seed(seed));
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).ok()?;
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
-    let story =
-        Story::of(outcome.film.as_ref()?, &runner::drawn(&scenario, &options).unwrap(), &outcome.report);
+    let story = Story::of(
+        outcome.film.as_ref()?,
+        &runner::drawn(&scenario, &options).unwrap(),
+        &outcome.report,
+        &reports::json::document(&outcome.report),
+    );
     Some((outcome.report, story))
 }
 
@@ -144,8 +148,14 @@ fn the_film_has_the_steps_that_a_loss_needs() {
     let options = RunOptions { film: true, ..RunOptions::of_seed(20) };
     let mut outcome = runner::run(&scenario, &options).unwrap();
     let losses = |outcome: &runner::Outcome| {
-        let about =
-            FilmMetadata { program: "", scenario: &scenario, text: "", set: &[], report: &outcome.report };
+        let about = FilmMetadata {
+            program: "",
+            scenario: &scenario,
+            text: "",
+            set: &[],
+            report: &outcome.report,
+            report_json: &reports::json::document(&outcome.report),
+        };
         outcome.film.as_ref().unwrap().document(&about).losses
     };
     assert!(losses(&outcome)[0].causes.is_empty());

@@ -161,7 +161,14 @@ fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
     assert!(analysis.rows.iter().all(|row| !row.actor.starts_with("dc1") && row.actor != "other"));
     assert_eq!(analysis.remedy.as_ref().unwrap().settings, ["shop: acks=all"]);
 
-    let metadata = FilmMetadata { program: "test", scenario: &scenario, text: "", set: &[], report: &report };
+    let metadata = FilmMetadata {
+        program: "test",
+        scenario: &scenario,
+        text: "",
+        set: &[],
+        report: &report,
+        report_json: &reports::json::document(&report),
+    };
     let film: Value = serde_json::from_str(&story::film_to_json(&film.unwrap(), &metadata)).unwrap();
     assert_eq!((&film["clusters"], film["nodes"].as_array().unwrap().len()), (&json!(["dc1", "dc2"]), 6));
     let facts = film["facts"].as_array().unwrap();

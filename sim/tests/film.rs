@@ -24,7 +24,14 @@ pub(crate) fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, V
     assert!(plain.film.is_none());
     let text = |outcome: &runner::Outcome| {
         let report = &outcome.report;
-        let about = FilmMetadata { program: "test", scenario: &scenario, text: &file.text, set: &[], report };
+        let about = FilmMetadata {
+            program: "test",
+            scenario: &scenario,
+            text: &file.text,
+            set: &[],
+            report,
+            report_json: &reports::json::document(report),
+        };
         story::film_to_json(outcome.film.as_ref().expect("a film was requested"), &about)
     };
     let told = text(&outcome);

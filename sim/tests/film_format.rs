@@ -75,6 +75,7 @@ fn film_of(lab: &str, text: String) -> Value {
         text: &sheet.text,
         set: &set,
         report: &outcome.report,
+        report_json: &reports::json::document(&outcome.report),
     };
     let film = outcome.film.as_ref().unwrap();
     let text = story::film_to_json(film, &about);

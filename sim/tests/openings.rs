@@ -21,7 +21,12 @@ fn story_of(steps: Value, expect: Value) -> Story {
     });
     let scenario = scenario::parse(Path::new("s.json"), document.to_string()).unwrap().variant(None).unwrap();
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
-    Story::of(outcome.film.as_ref().unwrap(), &scenario, &outcome.report)
+    Story::of(
+        outcome.film.as_ref().unwrap(),
+        &scenario,
+        &outcome.report,
+        &reports::json::document(&outcome.report),
+    )
 }
 
 #[track_caller]

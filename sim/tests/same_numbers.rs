@@ -32,13 +32,19 @@ fn check(draw: &mut Draw) {
     let mut all = [verdict(&page, &json), tables(&page, &json)].concat();
     assert_eq!(report.outages, filmed.report.outages);
     if let Some(film) = &filmed.film {
-        let about =
-            FilmMetadata { program: "test", scenario: &scenario, text: "", set: &[], report: &filmed.report };
+        let about = FilmMetadata {
+            program: "test",
+            scenario: &scenario,
+            text: "",
+            set: &[],
+            report: &filmed.report,
+            report_json: &reports::json::document(&filmed.report),
+        };
         let document = film.document(&about);
         for (key, value) in &document.results {
             assert_eq!(*value, json[key], "{key}");
         }
-        all.extend(messages(&document, &Story::of(film, &scenario, &filmed.report), &json));
+        all.extend(messages(&document, &Story::of(film, &scenario, about.report, about.report_json), &json));
     }
     all.retain(|(_, shown, expected)| shown != expected);
     assert!(all.is_empty(), "shown, and in the JSON: {all:?}");

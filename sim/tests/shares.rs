@@ -187,7 +187,12 @@ fn last_reasons(config: Value, steps: Value) -> String {
         "finally": { "violations": { "allow": ["lost-write"] } },
     }));
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
-    let story = Story::of(outcome.film.as_ref().unwrap(), &scenario, &outcome.report);
+    let story = Story::of(
+        outcome.film.as_ref().unwrap(),
+        &scenario,
+        &outcome.report,
+        &reports::json::document(&outcome.report),
+    );
 
     let [_, _, detail] = story.told(Subject::Isr(0)).headline(story.run.end).texts(&story.run, story.run.end);
     detail

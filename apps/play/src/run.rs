@@ -92,6 +92,7 @@ impl Simulator {
             text: &request.text,
             set: &set,
             report: &outcome.report,
+            report_json: &reports::json::document(&outcome.report),
         };
         Ok(story::film_to_json(&film, &metadata))
     }

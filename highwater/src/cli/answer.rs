@@ -25,5 +25,5 @@ pub(super) fn of_run(scenario: &Scenario, outcome: &Outcome, verbosity: Verbosit
     }
 
     let drawn = scenario.drawn(report.seed).ok()?;
-    Story::of(outcome.film.as_ref()?, &drawn, report).answer()
+    Story::of(outcome.film.as_ref()?, &drawn, report, &reports::json::document(report)).answer()
 }

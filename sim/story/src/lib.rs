@@ -30,6 +30,7 @@ use history::film::document::FilmMetadata;
 use history::film::format::Document;
 pub use history::film::format::{FilmError, Link};
 use scenario::Scenario;
+use serde_json::Value;
 
 pub use claim::Claim;
 use failure::Failure;
@@ -87,8 +88,16 @@ fn insert(film: &mut String, key: &str, value: &str) {
 }
 
 impl Story {
-    pub fn of(film: &Film, scenario: &Scenario, report: &RunReport) -> Story {
-        Story::of_own(film.document(&FilmMetadata { program: "", scenario, text: "", set: &[], report }))
+    /// `report_json` is the document of `run --json` for `report`.
+    pub fn of(film: &Film, scenario: &Scenario, report: &RunReport, report_json: &Value) -> Story {
+        Story::of_own(film.document(&FilmMetadata {
+            program: "",
+            scenario,
+            text: "",
+            set: &[],
+            report,
+            report_json,
+        }))
     }
 
     fn of_own(document: Document) -> Story {

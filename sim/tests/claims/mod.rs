@@ -72,7 +72,12 @@ fn check(path: &Path, variant: Option<&str>, seed: u64) -> Checked {
     let file = scenario::load(path).unwrap();
     let scenario = Arc::new(runner::drawn(&file.variant(variant).unwrap(), &options).unwrap());
     let outcome = runner::run(&scenario, &options).unwrap();
-    let story = Arc::new(Story::of(outcome.film.as_ref().unwrap(), &scenario, &outcome.report));
+    let story = Arc::new(Story::of(
+        outcome.film.as_ref().unwrap(),
+        &scenario,
+        &outcome.report,
+        &reports::json::document(&outcome.report),
+    ));
     let judge = Judge::new(story.clone(), scenario.clone(), outcome.report, outcome.origin);
     let instants =
         judge.times.iter().filter(|at| **at < story.run.end).map(|at| judge.instant(*at)).collect();

@@ -75,7 +75,7 @@ pub fn draw(
     selection: Option<&Selection>,
     at: Option<Micros>,
 ) -> Result<String, String> {
-    let story = Story::of(film, scenario, report);
+    let story = Story::of(film, scenario, report, &reports::json::document(report));
     let (subject, opening) = match selection {
         Some(selection) => {
             select(&story, selection).map(|subject| (subject, story.told(subject).opening()))?

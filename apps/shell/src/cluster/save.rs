@@ -60,7 +60,14 @@ impl Lab {
         let text = self.setup.document.to_string();
         Some(story::film_to_json(
             &film,
-            &FilmMetadata { program, scenario: &scenario, text: &text, set: &[], report: &report },
+            &FilmMetadata {
+                program,
+                scenario: &scenario,
+                text: &text,
+                set: &[],
+                report: &report,
+                report_json: &reports::json::document(&report),
+            },
         ))
     }
 

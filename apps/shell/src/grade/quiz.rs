@@ -121,7 +121,7 @@ fn ask(lab: &ScenarioFile, variant: Option<&str>, seed: u64) -> Result<(Vec<Quiz
     });
     let (world, (scenario, filmed, ends)) = outcome.map_err(|crash| crash.to_string())?;
     let (film, report) = filmed.expect("the run is filmed");
-    let run = Story::of(&film, &scenario, &report).run;
+    let run = Story::of(&film, &scenario, &report, &reports::json::document(&report)).run;
 
     let mut questions = Vec::new();
     for (planned, pair) in PlannedStep::expand(&scenario.steps).iter().zip(ends.windows(2)) {

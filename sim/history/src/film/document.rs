@@ -23,6 +23,8 @@ pub struct FilmMetadata<'a> {
     /// The `--set` overrides of the run.
     pub set: &'a [String],
     pub report: &'a RunReport,
+    /// The document of `run --json` for `report`, parts of which the film contains.
+    pub report_json: &'a Value,
 }
 
 impl Film {
@@ -30,7 +32,7 @@ impl Film {
     pub fn document(&self, metadata: &FilmMetadata<'_>) -> Document {
         let FilmMetadata { program, scenario, report, .. } = *metadata;
         let (details, progress) = (&self.details, &self.progress);
-        let mut json = reports::json::document(report);
+        let mut json = metadata.report_json.clone();
         json["summary"] = report.after_replay_result(report.summary()).into();
         let log = ["at", "process", "partition", "offset"];
         let records = ["at", "partition", "offset", "epoch", "key", "key_number", "value", "value_number"];

@@ -62,7 +62,7 @@ pub struct Document {
     /// The names of requests, by API key.
     #[serde(skip_deserializing)]
     pub apis: Map<String, Value>,
-    /// This and the next three are parts of the document of `run --json`, whose format [`reports::json`] defines.
+    /// This and the next three are parts of the document of `run --json`, whose format `reports::json` defines.
     pub results: Map<String, Value>,
     #[serde(default)]
     pub steps: Vec<Value>,

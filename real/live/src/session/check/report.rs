@@ -89,7 +89,14 @@ pub(super) fn write(check: &Check<'_>, mut round: Round, scope: account::scope::
         let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
         story::film_to_json(
             &film,
-            &FilmMetadata { program, scenario, text: SCENARIO_TEXT, set: &[], report: &report },
+            &FilmMetadata {
+                program,
+                scenario,
+                text: SCENARIO_TEXT,
+                set: &[],
+                report: &report,
+                report_json: &reports::json::document(&report),
+            },
         )
     });
     CheckOutcome { report, film }
