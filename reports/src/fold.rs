@@ -1,6 +1,7 @@
 //! Folds similar lines of the timeline. When a broker that leads a hundred partitions dies, two lines and a
 //! count are enough.
 
+use account::condense::template;
 use account::{TimelineEntry, Tone};
 
 /// Minimum number of similar lines that are folded.
@@ -51,19 +52,6 @@ fn fold_block(block: &[TimelineEntry]) -> Vec<Line<'_>> {
         }
     }
     lines
-}
-
-/// Returns `text` with its numbers masked. Lines with the same template differ only in partitions, nodes and
-/// offsets.
-pub fn template(text: &str) -> String {
-    let mut template = String::with_capacity(text.len());
-    for c in text.chars() {
-        let c = if c.is_ascii_digit() || c == ',' { '#' } else { c };
-        if c != '#' || !template.ends_with('#') {
-            template.push(c);
-        }
-    }
-    template
 }
 
 #[cfg(test)]

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use account::plain::{counted, sanitize, sanitize_line};
+use account::suite::Suite;
 use account::{Remark, Verdict};
 
-use crate::ci::{self, RemarkLevel, Suite};
+use crate::ci::{self, RemarkLevel};
 use crate::junit::escape;
 
 /// GitHub drops the summary of a step if it is larger.
@@ -16,7 +17,7 @@ pub const MAX_SUMMARY_BYTES: usize = 1 << 20;
 ///
 /// GitHub keeps only ten errors of a step, so each file has its first error before any file has its second.
 pub fn annotations(suites: &[Suite]) -> String {
-    let whole = ci::verdict(suites);
+    let whole = Verdict::of_suites(suites);
     let mut errors_by_file: BTreeMap<&str, usize> = BTreeMap::new();
     let mut errors = Vec::new();
     let mut others = String::new();
@@ -61,7 +62,7 @@ pub fn job_summary(suites: &[Suite], room: usize) -> String {
     const FRAME_BYTES: usize = 300;
     let Some(mut room) = room.checked_sub(FRAME_BYTES) else { return String::new() };
 
-    let whole = ci::verdict(suites);
+    let whole = Verdict::of_suites(suites);
     let mut remarks = Vec::new();
     for suite in suites {
         let shown = ci::annotated(suite, whole).into_iter().filter(|it| it.1 != RemarkLevel::Accepted);
@@ -117,7 +118,8 @@ fn escape_property(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::ci::{Suite, example};
+    use super::Suite;
+    use crate::ci::example;
 
     #[test]
     fn each_file_has_an_error_before_any_has_a_second() {

@@ -1,13 +1,14 @@
 //! JUnit XML, as read by Jenkins, GitLab and other CI systems.
 
 use account::plain::{sanitize, sanitize_line};
+use account::suite::Suite;
 use account::{Check, Finding, Remark, Verdict};
 
-use crate::ci::{Level, Suite};
+use crate::ci::Level;
 
 /// Serializes the suites as one JUnit XML document.
 pub fn document(suites: &[Suite]) -> String {
-    let whole = crate::ci::verdict(suites);
+    let whole = Verdict::of_suites(suites);
     let [tests, skipped, failures, errors] = counts(suites, whole);
     let elements: String = suites.iter().map(|it| suite(it, whole)).collect();
     format!(

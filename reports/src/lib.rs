@@ -7,7 +7,7 @@
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 pub mod chart;
-pub mod ci;
+mod ci;
 pub mod condense;
 pub mod fold;
 pub mod github;

@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, Prefix};
 
 use account::plain::sanitize;
+use account::suite::{
+    AUDIT_FINDING, CRASH_WARNING, DIFFERENCE, RETRIABLE_CRASH_WARNING, SCENARIO_WARNING, SKIPPED, Suite,
+    UNREACHED_INVARIANT, UNREAD, UNUSED_ENTRY_WARNING,
+};
 use account::{Check, Remark, Verdict};
 use serde_json::{Value, json};
 
-use crate::ci::{
-    self, AUDIT_FINDING, CRASH_WARNING, DIFFERENCE, RETRIABLE_CRASH_WARNING, RemarkLevel, SCENARIO_WARNING,
-    SKIPPED, Suite, UNREACHED_INVARIANT, UNREAD, UNUSED_ENTRY_WARNING,
-};
+use crate::ci::{self, RemarkLevel};
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
 /// and warning. GitHub takes only one run from an upload, so all suites share it.
 pub fn document(suites: &[Suite], version: &str) -> Value {
     let (mut rules, mut results) = (BTreeMap::new(), Vec::new());
-    let whole = ci::verdict(suites);
+    let whole = Verdict::of_suites(suites);
     for suite in suites {
         for (check, level, remark) in ci::annotated(suite, whole) {
             let level = match level {

@@ -5,8 +5,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use account::Remark;
+use account::Verdict;
+use account::suite::Suite;
 use clap::Args;
-use reports::ci::Suite;
 use reports::github;
 
 use super::files::{self, OutputOption};
@@ -138,7 +139,7 @@ impl CiArgs {
             }
             append_job_summary(suites);
         }
-        Ok(reports::ci::verdict(suites).exit_code())
+        Ok(Verdict::of_suites(suites).exit_code())
     }
 
     /// Returns each requested report with its text.

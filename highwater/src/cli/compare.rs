@@ -8,9 +8,9 @@ use ::apache::compare::{
     self, ClientLibrary, Comparison, Divergence, Options, ReleaseRun, TimelineLine, Tolerances,
 };
 use ::apache::release::Source;
+use account::suite::Suite;
 use account::{Check, Remark, Verdict};
 use clap::{ArgGroup, Args};
-use reports::ci::Suite;
 use reports::terminal::Verbosity;
 use scenario::text::quote_path;
 use scenario::{Checker, Implementation, Scenario, ScenarioFile};

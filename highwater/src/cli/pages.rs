@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use account::RunReport;
-use reports::ci::Suite;
+use account::suite::Suite;
 use scenario::Scenario;
 use search::sweep::explanation::Reruns;
 use search::sweep::plan::Plan;

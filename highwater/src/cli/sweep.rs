@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use account::Verdict;
 use account::plain::{escape_workflow_commands_in_json, sanitize};
+use account::suite::Suite;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use reports::ci::Suite;
 use serde_json::{Value, json};
 
 use super::forecast::Forecast;

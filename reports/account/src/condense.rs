@@ -26,6 +26,19 @@ pub fn elided(name: &str, width: usize) -> String {
     chars[..width - end - 1].iter().chain(&['…']).chain(&chars[chars.len() - end..]).collect()
 }
 
+/// Returns `text` with its numbers masked. Lines with the same template differ only in partitions, nodes and
+/// offsets.
+pub fn template(text: &str) -> String {
+    let mut template = String::with_capacity(text.len());
+    for c in text.chars() {
+        let c = if c.is_ascii_digit() || c == ',' { '#' } else { c };
+        if c != '#' || !template.ends_with('#') {
+            template.push(c);
+        }
+    }
+    template
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

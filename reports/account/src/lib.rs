@@ -26,6 +26,7 @@ mod run_checks;
 pub mod scope;
 pub mod snapshot;
 mod spans;
+pub mod suite;
 mod unsettled;
 mod verb;
 mod verdict;

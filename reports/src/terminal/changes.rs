@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use account::condense::template;
 use account::plain::counted;
 use account::{CHECKER, EntryKind, Finding, NodeChange, RunReport, TimelineEntry, Tone, VerbKind, Verdict};
 
 use super::selection::{self, Rank, Relevance, Row};
 use super::{DIM, Page, command_output, style_of, tidy, wrapped};
-use crate::fold::{self, is_event};
+use crate::fold::is_event;
 
 pub(super) const INDENT: &str = "         ";
 const NOTE_INDENT: &str = "       | ";
@@ -234,7 +235,7 @@ fn similar(entries: &[TimelineEntry]) -> Vec<Vec<usize>> {
     for (index, entry) in entries.iter().enumerate() {
         let (key, max_seconds) = match partition_change(entry) {
             Some((_, change)) => ((entry.actor.clone(), change.to_owned()), SAME_TIME_SECONDS),
-            None => ((fold::template(&entry.actor), fold::template(&entry.text)), f64::INFINITY),
+            None => ((template(&entry.actor), template(&entry.text)), f64::INFINITY),
         };
         let is_recent = |set: &usize| entry.at_seconds - entries[sets[*set][0]].at_seconds <= max_seconds;
         match latest.get(&key).copied().filter(is_recent) {

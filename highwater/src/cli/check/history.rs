@@ -8,9 +8,9 @@ use clap::{Args, ValueEnum};
 use super::CheckArgs;
 use crate::cli::input::{self, Expected};
 use crate::cli::{json, out};
+use account::suite::Suite;
 use account::{Check, Remark};
 use jepsen::{Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
-use reports::ci::Suite;
 use scenario::nearest::nearest;
 use user_files::InputKind;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use account::plain::counted;
+use account::suite::{SCENARIO_WARNING, Suite};
 use account::{Check, Remark, Verdict};
-use reports::ci::{self, SCENARIO_WARNING, Suite};
 use serde_json::{Value, json};
 
 use super::CheckArgs;
@@ -57,7 +57,7 @@ pub(super) fn check(args: &CheckArgs) -> Result<u8, String> {
             .insert("skipped".to_owned(), skipped.iter().map(|it| it.path.display().to_string()).collect());
         out::json(&format!("{}\n", Value::Object(document)));
     } else {
-        out::plain(&summary(&all, ci::verdict(&suites)));
+        out::plain(&summary(&all, Verdict::of_suites(&suites)));
     }
 
     // An invalid scenario has the same exit code here as in every other command.

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use account::suite::Suite;
 use account::{Check, Remark, Verdict};
-use reports::ci::Suite;
 use search::explore::findings::Finding;
 use search::sweep::failures::SeedList;
 use search::sweep::show::{MAX_SEED_RANGES, SweepInfo};

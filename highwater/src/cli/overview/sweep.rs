@@ -2,7 +2,7 @@
 
 use account::Verdict;
 use account::plain::counted;
-use reports::ci::{self, Suite};
+use account::suite::Suite;
 use search::sweep::explanation::{self, Reruns};
 use search::sweep::failures::FailureGroup;
 use search::sweep::plan::Plan;
@@ -33,7 +33,7 @@ pub fn overview(
     }
     Overview {
         title: format!("Sweep of {}", plan.scenario),
-        verdict: ci::verdict(suites),
+        verdict: Verdict::of_suites(suites),
         result: show::result(plan, totals, info),
         scope,
         groups: groups.iter().map(|failures| group(plan, failures, pages, reruns)).collect(),

@@ -12,7 +12,7 @@ mod searches;
 use std::path::{Path, PathBuf};
 
 use account::Verdict;
-use reports::ci::{self, Suite};
+use account::suite::Suite;
 use scenario::origin::{Item, ScenarioOrigins};
 use search::plans::SearchOptions;
 use search::survival::against::Earlier;
@@ -278,7 +278,7 @@ impl<'a> Search<'a> {
 
         let mut suites = checks::suites(report);
         suites.extend(unmade);
-        let verdict = ci::verdict(&suites);
+        let verdict = Verdict::of_suites(&suites);
         if request.reports.json {
             let document = match report.is_audit() {
                 true => report.audit_json(verdict),

@@ -186,7 +186,7 @@ fn publish_report(
     answer: Option<&Answer>,
 ) -> u8 {
     output.finish(report, answer);
-    let suite = reports::ci::Suite::of_run(report, path.display().to_string());
+    let suite = account::suite::Suite::of_run(report, path.display().to_string());
     let code = args.reports.ci.write(&[suite], args.reports.json);
     code.unwrap_or_else(|error| args.reports.ci.report_error(&args.scenario, &error, args.reports.json))
 }

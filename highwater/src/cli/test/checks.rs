@@ -1,7 +1,7 @@
 //! The checks of a test, which give its verdict: those of a sweep, and that its faults have fired.
 
+use account::suite::{CRASH_WARNING, RETRIABLE_CRASH_WARNING, Suite};
 use account::{Check, Remark, Verdict};
-use reports::ci::{CRASH_WARNING, RETRIABLE_CRASH_WARNING, Suite};
 use search::sweep::checks;
 use search::sweep::explanation::Reruns;
 

@@ -4,8 +4,8 @@
 //! CI servers follow a result by its name, so no name has a count or a time.
 
 use account::plain::counted;
+use account::suite::{AUDIT_FINDING, DIFFERENCE, Suite, UNREAD, UNUSED_ENTRY_WARNING};
 use account::{Check, Remark, Verdict};
-use reports::ci::{AUDIT_FINDING, DIFFERENCE, Suite, UNREAD, UNUSED_ENTRY_WARNING};
 use scenario::Caveat;
 
 use super::accepted::FindingId;
@@ -28,7 +28,7 @@ pub fn suites(report: &SurvivalReport) -> Vec<Suite> {
                 .collect()
         });
 
-    let verdict = reports::ci::verdict(&suites);
+    let verdict = Verdict::of_suites(&suites);
     for (suite, indexes) in suites.iter_mut().zip(report.sweep.cases_by_scenario()) {
         let mut lines = vec![format!("{}: {}", verdict.word(), report.result(verdict))];
         for case in indexes {

@@ -7,8 +7,8 @@
 use std::ops::Range;
 
 use account::plain::counted;
+use account::suite::{SKIPPED, Suite, UNREACHED_INVARIANT};
 use account::{Check, Finding, INVARIANT, InvariantKind, OutcomeKind, Remark, Verdict, invariant_title};
-use reports::ci::{SKIPPED, Suite, UNREACHED_INVARIANT};
 
 use super::explanation::{self, Reruns};
 use super::failures::{FailureGroup, FailureKind, SeedList};
@@ -48,7 +48,7 @@ pub fn suites(
         checks
     });
 
-    let verdict = reports::ci::verdict(&suites);
+    let verdict = Verdict::of_suites(&suites);
     assert!(verdict.severity() >= totals.worst().severity(), "the verdict of each run is under a check");
     suites
 }

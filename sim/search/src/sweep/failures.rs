@@ -133,7 +133,7 @@ impl Failures {
     /// Returns what the runs of one group share.
     pub fn key(run: &RunSummary) -> (Verdict, FailureKind) {
         let kind = run.failure.clone().unwrap_or_else(|| FailureKind::Message {
-            template: reports::fold::template(run.reason.lines().next().unwrap_or_default()),
+            template: account::condense::template(run.reason.lines().next().unwrap_or_default()),
         });
         (run.verdict, kind)
     }

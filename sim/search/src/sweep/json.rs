@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use account::suite::Suite;
 use account::withheld::WithheldFaults;
 use account::{InvariantKind, OutcomeKind, Verdict};
-use reports::ci::{self, Suite};
 use scenario::event_names;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -144,7 +144,7 @@ pub fn verdict_keys(suites: &[Suite]) -> Map<String, Value> {
     let undecided =
         checks.filter(|check| check.verdict == Verdict::Undecided).flat_map(|check| &check.remarks);
     Map::from_iter([
-        ("verdict".to_owned(), ci::verdict(suites).name().into()),
+        ("verdict".to_owned(), Verdict::of_suites(suites).name().into()),
         ("undecided".to_owned(), undecided.map(|remark| remark.message.as_str()).collect()),
     ])
 }

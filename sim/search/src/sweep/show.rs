@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use account::plain::{counted, sanitize, sanitize_line, thousands};
+use account::suite::Suite;
 use account::{Check, Finding, Verdict, invariant_title};
-use reports::ci::{self, Suite};
 use reports::terminal::{Verbosity, WIDTH, render_finding};
 use scenario::events::{EventKind, event_names};
 use sim::runner::environment::apache;
@@ -137,7 +137,7 @@ pub fn footer(
     }
     scope(plan, totals, info).iter().for_each(|line| wrapped(&mut page, "", line));
     gaps(suites).iter().for_each(|line| wrapped(&mut page, "", line));
-    let _ = writeln!(page, "{}  {}", ci::verdict(suites).word(), result(plan, totals, info));
+    let _ = writeln!(page, "{}  {}", Verdict::of_suites(suites).word(), result(plan, totals, info));
     page
 }
 
