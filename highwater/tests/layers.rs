@@ -37,8 +37,6 @@ const LAYERS: &[&[&str]] = &[
 const EXCEPTIONS: &[(&str, &str)] = &[
     // The world itself starts and resumes the supervisor of a program.
     ("sim/world", "addons/supervisor"),
-    // Sweeps, audits and the matrix render their own text, JSON and suites for CI.
-    ("sim/search", "reports"),
 ];
 
 /// Stands for the items that `lib.rs` defines itself, as if they were one more module.

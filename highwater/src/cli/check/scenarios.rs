@@ -14,7 +14,7 @@ use crate::cli::ci::invalid_suite;
 use crate::cli::groups::nodes::KafkaArgs;
 use crate::cli::input;
 use crate::cli::programs::Permission;
-use crate::cli::{USAGE, apache, files, out, sweep_inputs};
+use crate::cli::{USAGE, apache, files, out, sweep, sweep_inputs};
 
 /// What is known of one file.
 struct Validation {
@@ -51,7 +51,7 @@ pub(super) fn check(args: &CheckArgs) -> Result<u8, String> {
     let suites = Vec::from_iter(all.iter().map(Validation::suite).chain(of_skipped));
     print_errors(&all);
     if args.json {
-        let mut document = search::sweep::json::verdict_keys(&suites);
+        let mut document = sweep::json::verdict_keys(&suites);
         document.insert("files".to_owned(), all.iter().map(Validation::to_json).collect());
         document
             .insert("skipped".to_owned(), skipped.iter().map(|it| it.path.display().to_string()).collect());

@@ -25,8 +25,8 @@ use super::out;
 use super::shrink::{KAFKA_BUDGET, Origin, shrink_generated};
 use search::explore::findings::Finding;
 use search::shrink::{Limits, Progress};
+use search::sweep::info::SweepInfo;
 use search::sweep::pool::{self, StopReason};
-use search::sweep::show::SweepInfo;
 use sim::runner;
 
 /// Options of `highwater explore`.

@@ -6,7 +6,8 @@ use account::suite::Suite;
 use account::{Check, Remark, Verdict};
 use search::explore::findings::Finding;
 use search::sweep::failures::SeedList;
-use search::sweep::show::{MAX_SEED_RANGES, SweepInfo};
+use search::sweep::info::SweepInfo;
+use search::sweep::words::MAX_SEED_RANGES;
 use serde_json::{Map, Value, json};
 use sim::runner::{self, RunError, RunOptions};
 
@@ -63,7 +64,7 @@ impl Exploration<'_> {
             args.shard.or_whole(),
         ));
         document["done"] = self.totals.runs.into();
-        document["ended"] = search::sweep::json::ended(self.info.ended).into();
+        document["ended"] = sweep::json::ended(self.info.ended).into();
         document["verdicts"] = Value::Object(Map::from_iter(verdicts));
         document["findings"] = findings.collect();
         document

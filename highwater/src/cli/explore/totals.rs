@@ -8,7 +8,7 @@ use reports::terminal::WIDTH;
 use search::explore::findings::{self, Findings, Run};
 use search::explore::size::LARGE;
 use search::sweep::pool::StopReason;
-use search::sweep::show;
+use search::sweep::words;
 use sim::runner::environment::apache::scope_note;
 
 use super::Explorer;
@@ -131,7 +131,7 @@ impl Totals {
     pub fn result(&self, planned: u64) -> String {
         let undecided = self.count(Verdict::Undecided);
         let failed = self.runs - self.count(Verdict::Pass) - undecided;
-        let mut result = show::tally(&counted(self.runs, "scenario"), failed, undecided);
+        let mut result = words::tally(&counted(self.runs, "scenario"), failed, undecided);
         if self.runs < planned {
             let _ = write!(result, ", {} not run", planned - self.runs);
         }

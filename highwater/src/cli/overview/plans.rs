@@ -6,7 +6,7 @@ use account::Verdict;
 use search::survival::answers::Answer;
 use search::survival::findings::{CountedHarm, Finding};
 use search::survival::report::SurvivalReport;
-use search::sweep::show;
+use search::sweep::words;
 
 use super::{Cell, Grid, Group, Overview, Run, Tone};
 
@@ -34,7 +34,7 @@ pub fn overview(report: &SurvivalReport<'_>, verdict: Verdict) -> Overview {
         grids.extend(super::sweep::grids(report.sweep, &report.totals, &[]));
     }
 
-    let invariants = show::invariants(report.sweep, &report.totals, &report.info());
+    let invariants = words::invariants(report.sweep, &report.totals, &report.info());
     Overview {
         title: match report.is_audit() {
             true => format!("Audit of {}", report.cases[0].search.source.scenario.name),

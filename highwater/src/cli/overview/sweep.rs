@@ -5,9 +5,10 @@ use account::plain::counted;
 use account::suite::Suite;
 use search::sweep::explanation::{self, Reruns};
 use search::sweep::failures::FailureGroup;
+use search::sweep::info::SweepInfo;
 use search::sweep::plan::Plan;
-use search::sweep::show::{self, SweepInfo};
 use search::sweep::totals::SweepTotals;
+use search::sweep::words;
 
 use super::{Cell, Grid, Group, Overview, Run};
 use crate::cli::pages::Page;
@@ -23,9 +24,9 @@ pub fn overview(
     suites: &[Suite],
 ) -> Overview {
     let groups = totals.failure_groups(plan);
-    let mut scope = show::scope(plan, totals, info);
-    scope.extend(show::invariants(plan, totals, info));
-    scope.extend(show::gaps(suites));
+    let mut scope = words::scope(plan, totals, info);
+    scope.extend(words::invariants(plan, totals, info));
+    scope.extend(words::gaps(suites));
     let grouped: u64 = groups.iter().map(|group| group.runs()).sum();
     let omitted = totals.runs - totals.count(Verdict::Pass) - grouped;
     if omitted > 0 {
@@ -34,7 +35,7 @@ pub fn overview(
     Overview {
         title: format!("Sweep of {}", plan.scenario),
         verdict: Verdict::of_suites(suites),
-        result: show::result(plan, totals, info),
+        result: words::result(plan, totals, info),
         scope,
         groups: groups.iter().map(|failures| group(plan, failures, pages, reruns)).collect(),
         grids: grids(plan, totals, &groups),

@@ -8,6 +8,7 @@ mod counter_examples;
 mod earlier;
 mod levels;
 mod searches;
+mod show;
 
 use std::path::{Path, PathBuf};
 
@@ -290,7 +291,7 @@ impl<'a> Search<'a> {
         let save = |dir| overview::plans::overview(report, verdict).save(dir);
         let index = request.html.map(save).transpose();
         let list = pages::list(&pages, index.as_ref().ok().and_then(Option::as_deref));
-        let summary = report.page(request.reports.verbosity.level(), &list, verdict);
+        let summary = show::page(report, request.reports.verbosity.level(), &list, verdict);
         let code = sweep::publish(request.reports, request.jsonl, &summary, &pages, suites)?;
         saved.and(index).and(Ok(code))
     }
@@ -298,8 +299,9 @@ impl<'a> Search<'a> {
 
 fn sweep_json(report: &SurvivalReport<'_>, suites: &[Suite], pages: Option<&[pages::Page]>) -> Value {
     let mut document = sweep::head(report.sweep, &report.info());
-    document.extend(json::tail(report));
-    document.extend(search::sweep::json::verdict_keys(suites));
+    let totals = sweep::json::tail(report.sweep, &report.totals, &report.info());
+    document.extend(json::with_answers(report, totals));
+    document.extend(sweep::json::verdict_keys(suites));
     if let Some(pages) = pages {
         document.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(report.sweep)).collect());
     }

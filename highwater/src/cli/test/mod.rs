@@ -17,8 +17,8 @@ pub mod variables;
 
 use std::path::Path;
 
+use search::sweep::info::SweepInfo;
 use search::sweep::pool::StopReason;
-use search::sweep::show::SweepInfo;
 use sim::runner;
 
 use super::forecast::Forecast;

@@ -7,7 +7,7 @@ use account::plain::counted;
 use scenario::text::quote_path;
 use search::sweep::explanation;
 use search::sweep::failures::FailureGroup;
-use search::sweep::show::MAX_SEED_RANGES;
+use search::sweep::words::MAX_SEED_RANGES;
 use service_test::results::CrashGroup;
 use service_test::results::advice::MAX_QUOTED_LINES;
 use service_test::results::record::CrashRecord;

@@ -14,7 +14,7 @@ use super::summary::Summary;
 use crate::cli::groups::changes::Changes;
 use crate::cli::input::{Input, Stored};
 use crate::cli::pages::{self, Page};
-use crate::cli::sweep::RunWriter;
+use crate::cli::sweep::{self, RunWriter};
 use crate::cli::{out, overview};
 use service_test::runs::Executor;
 
@@ -80,8 +80,8 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
 }
 
 fn json_tail(args: &TestArgs, summary: &Summary<'_>, pages: &[Page]) -> Map<String, Value> {
-    let mut tail = search::sweep::json::tail(summary.plan, &summary.results.totals, &summary.info);
-    tail.extend(search::sweep::json::verdict_keys(&[summary.suite()]));
+    let mut tail = sweep::json::tail(summary.plan, &summary.results.totals, &summary.info);
+    tail.extend(sweep::json::verdict_keys(&[summary.suite()]));
     for violation in tail["violations"].as_array_mut().into_iter().flatten() {
         let first = &mut violation["first"];
         first["reproduce"] = first["seed"].as_u64().and_then(|seed| summary.reproduce(seed)).into();

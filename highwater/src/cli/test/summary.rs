@@ -7,9 +7,9 @@ use account::Verdict;
 use account::plain::counted;
 use account::scope::Counts;
 use search::sweep::failures::FailureGroup;
+use search::sweep::info::SweepInfo;
 use search::sweep::plan::Plan;
 use search::sweep::pool::StopReason;
-use search::sweep::show::SweepInfo;
 use serde_json::{Value, json};
 
 use super::progress::SavedFiles;

@@ -1,8 +1,8 @@
 //! Measures the cost and benefit of durability settings by running one scenario with every combination over
 //! many seeds.
 //!
-//! [`cells`] enumerates the combinations, [`measure`] extracts the figures of one run, [`estimate`] computes
-//! confidence intervals, and [`show`] formats the result. The runs and their verdicts are those of a
+//! [`cells`] enumerates the combinations, [`measure`] extracts the figures of one run, and [`estimate`] computes
+//! confidence intervals. The runs and their verdicts are those of a
 //! [sweep](crate::sweep), with one case for each combination.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
@@ -10,7 +10,6 @@
 pub mod cells;
 pub mod estimate;
 pub mod measure;
-pub mod show;
 
 use cells::Settings;
 use estimate::{Estimate, median, proportion};
@@ -45,17 +44,17 @@ impl Cell {
     }
 
     /// The share of runs that lost at least one message.
-    pub(crate) fn losing_runs(&self) -> Option<Estimate> {
+    pub fn losing_runs(&self) -> Option<Estimate> {
         proportion(self.runs.iter().map(|run| (f64::from(u8::from(run.lost > 0)), 1.0)))
     }
 
     /// The share of time in which nothing was acknowledged.
-    pub(crate) fn unwritable(&self) -> Option<Estimate> {
+    pub fn unwritable(&self) -> Option<Estimate> {
         proportion(self.runs.iter().map(|run| (run.unwritable_seconds, run.seconds)))
     }
 
     /// The median over all runs of the p99 latency, in milliseconds.
-    pub(crate) fn p99_ms(&self) -> Option<Estimate> {
+    pub fn p99_ms(&self) -> Option<Estimate> {
         median(self.runs.iter().filter_map(|run| run.p99_ms).collect())
     }
 

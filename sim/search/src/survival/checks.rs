@@ -14,7 +14,7 @@ use super::report::{CaseReport, SurvivalReport};
 use super::standing::{JudgedCaveat, Standing};
 use crate::plans::Question;
 use crate::sweep::checks;
-use crate::sweep::show::ALL_RUNS;
+use crate::sweep::info::ALL_RUNS;
 
 /// Returns a suite for each scenario, with the answers as its summary.
 pub fn suites(report: &SurvivalReport) -> Vec<Suite> {

@@ -51,10 +51,9 @@ struct AnswerJson<'a> {
     counter_examples: Vec<Value>,
 }
 
-/// Returns the totals that any sweep has, followed by the answers.
-pub fn tail(report: &SurvivalReport) -> Map<String, Value> {
+/// Adds the answers to `tail`, which has the totals of any sweep.
+pub fn with_answers(report: &SurvivalReport, mut tail: Map<String, Value>) -> Map<String, Value> {
     let survival = &report.survival;
-    let mut tail = crate::sweep::json::tail(report.sweep, &report.totals, &report.info());
     tail.values_mut().for_each(clear_commands);
 
     let mut answers = Vec::new();

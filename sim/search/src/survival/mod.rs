@@ -8,7 +8,7 @@
 //! 2. [`findings`] decides which harms count, with [`against`] if there is an earlier version. It groups them by their
 //!    `weakness`, and `standing` sets aside what a team has accepted.
 //! 3. `proofs` confirms each finding on the whole file, and tries the fixes.
-//! 4. [`report`], [`table`], [`checks`], [`json`] and `audit_json` render the outcome.
+//! 4. [`checks`] decides the verdict. [`report`], [`table`], [`json`] and `audit_json` describe the outcome.
 
 mod accepted;
 pub mod against;

@@ -139,7 +139,7 @@ impl CaseReport {
     }
 
     /// Returns the lines with the entries that would accept what is open.
-    pub(super) fn suggested_entries(&self) -> Vec<String> {
+    pub fn suggested_entries(&self) -> Vec<String> {
         let open = self.ids().filter(|(_, standing)| **standing == Standing::Open);
         let mut seen = BTreeSet::new();
         let mut lines = Vec::from_iter(open.map(|(id, _)| format!("  {},", self.accepted.suggest(id))));

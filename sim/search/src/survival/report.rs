@@ -1,12 +1,11 @@
-//! The sentences of a search, and its summary for the terminal. No sentence claims more than was tried.
+//! The outcome of a search, and the sentences that all outputs share. No sentence claims more than was tried.
 
 use std::fmt::Write;
 use std::ops::Range;
 use std::sync::Arc;
 
 use account::Verdict;
-use account::plain::{counted, sanitize, sanitize_line, thousands};
-use reports::terminal::{Verbosity, WIDTH, render_finding};
+use account::plain::{counted, thousands};
 use scenario::fault::FaultKind;
 use scenario::text::quote_argument;
 
@@ -16,18 +15,12 @@ use super::answers::{Answer, Example, Survival};
 use super::findings::{Diagnosis, Finding};
 use super::qualifications::PRESUMPTION;
 use super::table::{Column, Table};
-use crate::plans::{PlanSearch, Question, Subject};
+use crate::plans::{PlanSearch, Subject};
+use crate::sweep::info::SweepInfo;
 use crate::sweep::plan::Plan;
 use crate::sweep::pool::StopReason;
-use crate::sweep::show::{self, SweepInfo};
 use crate::sweep::totals::SweepTotals;
-
-/// The column at which an answer begins, beside its question.
-const ANSWER_COLUMN: usize = 35;
-/// The width of a cell of the table.
-const CELL_WIDTH: usize = 15;
-/// The most findings of a case that the terminal shows without `-v`.
-const MAX_FINDINGS: usize = 20;
+use crate::sweep::words;
 
 /// The outcome of a search.
 pub struct SurvivalReport<'a> {
@@ -166,7 +159,7 @@ impl SurvivalReport<'_> {
     }
 
     /// Returns the lines of all cases. One that all share appears once.
-    fn of_cases(&self, lines_of: impl Fn(&CaseReport) -> Vec<String>) -> Vec<String> {
+    pub fn of_cases(&self, lines_of: impl Fn(&CaseReport) -> Vec<String>) -> Vec<String> {
         let all = Vec::from_iter(self.cases.iter().map(lines_of));
         let mut lines = Vec::new();
         for (index, own) in all.iter().enumerate() {
@@ -239,7 +232,7 @@ impl SurvivalReport<'_> {
             format!("{} with {level}", thousands(self.survival.plans_of(count)))
         });
         let mut lines = vec![format!("plans tried: {}", Vec::from_iter(levels).join(", "))];
-        lines.extend(show::scope(self.sweep, &self.totals, &self.info()));
+        lines.extend(words::scope(self.sweep, &self.totals, &self.info()));
         lines
     }
 
@@ -291,7 +284,7 @@ impl SurvivalReport<'_> {
         let failed = |cases: Range<usize>, _: &SweepTotals| {
             self.cases[cases].iter().any(|it| it.diagnosis.count() > 0)
         };
-        text += &show::scenarios_and_unreached(self.sweep, &self.totals, &self.info(), failed);
+        text += &words::scenarios_and_unreached(self.sweep, &self.totals, &self.info(), failed);
         if !self.survival.is_complete() {
             let _ = write!(text, ", {}", self.depth());
         }
@@ -306,137 +299,6 @@ impl SurvivalReport<'_> {
             .extend((self.is_audit() && verdict == Verdict::Pass).then(|| format!("presumes {PRESUMPTION}")));
         clauses
             .into_iter()
-            .fold(text + &show::shard_and_skipped(self.sweep), |text, clause| text + "; " + &clause)
-    }
-
-    /// Renders the summary for the terminal, with styles and sanitized. `pages` is the list of HTML pages.
-    pub fn page(&self, verbosity: Verbosity, pages: &str, verdict: Verdict) -> String {
-        let info = self.info();
-        let is_verbose = verbosity == Verbosity::Verbose;
-        let mut page = String::new();
-        let mut lines = Vec::new();
-        if verbosity == Verbosity::Quiet {
-            let failed = self.cases.iter().find_map(|case| {
-                case.plan_of(case.diagnosis.open().find(|finding| finding.verdict().is_failure())?).1
-            });
-            page.extend(
-                failed.filter(|_| !self.is_audit()).map(|command| sanitize_line(&command).to_string() + "\n"),
-            );
-        } else {
-            for case in 0..self.cases.len() {
-                page += &sanitize(&self.answers(case));
-                page += &self.blocks(case, is_verbose);
-                page.push('\n');
-            }
-            page += &sanitize(pages);
-            lines.extend(self.of_cases(|case| {
-                if self.is_audit() || is_verbose { case.suggested_entries() } else { Vec::new() }
-            }));
-            lines.extend(self.limits());
-        }
-
-        if is_verbose {
-            let mut tables = String::new();
-            show::tables(&mut tables, self.sweep, &self.totals);
-            show::speed_and_digest(
-                &mut tables,
-                &self.totals,
-                &SweepInfo { planned: self.totals.runs, ..info },
-            );
-            page += &sanitize(&(tables + "\n"));
-            lines.extend([self.enumerated(), self.counts()].concat());
-        }
-        if is_verbose
-            || self.totals.has_own_invariants() && (verbosity == Verbosity::Quiet || self.has_sometimes())
-        {
-            lines.extend(show::invariants(self.sweep, &self.totals, &info));
-        }
-        lines.extend(self.qualifications());
-        page.extend(lines.iter().map(|line| paragraph(line)));
-        format!("{page}{}  {}\n", verdict.word(), sanitize_line(&self.result(verdict)))
-    }
-
-    fn has_sometimes(&self) -> bool {
-        self.totals.invariants.tallies().iter().any(|tally| tally.kind == account::InvariantKind::Sometimes)
-    }
-
-    /// Renders the table of a case, and the answers that are not in it.
-    fn answers(&self, case: usize) -> String {
-        let own = &self.cases[case];
-        let name =
-            if self.sweep.cases.len() > 1 { self.sweep.cases[case].full_name() } else { own.file.clone() };
-        let mut page = paragraph(&format!("{name}: {}", own.search.size())) + "\n";
-
-        let table = self.table(case, false);
-        if let Some(table) = &table {
-            // With all columns, long names make the table wider than the page.
-            let room = WIDTH - CELL_WIDTH * table.columns.len() - 1;
-            let longest = table.rows.iter().map(|row| row.heading(room - 2).chars().count() + 2).max();
-            let width = room.max(longest.unwrap_or(0));
-            let mut write = |heading: &str, cells: Vec<String>| {
-                let cells =
-                    String::from_iter(cells.iter().map(|cell| format!(" {cell:<0$}", CELL_WIDTH - 1)));
-                let _ = writeln!(page, "{heading:<width$}{}", cells.trim_end());
-            };
-            let headings = table.columns.iter().map(|it| it.heading(own.search.options.max_outage));
-            write("faults survived", headings.collect());
-            for row in &table.rows {
-                let cells = (0..row.cells.len()).map(|column| row.text(column));
-                write(&format!("  {}", row.heading(width - 2)), cells.collect());
-            }
-        }
-
-        let is_shown =
-            |answer: &&Answer| table.is_none() || matches!(answer.question, Question::Invariant(_));
-        for answer in self.survival.cases[case].answers.iter().filter(is_shown) {
-            write_row(&mut page, &answer.question.to_string(), &self.sentence(case, answer));
-        }
-        page
-    }
-
-    /// Renders each defect and finding of a case, with its plan.
-    fn blocks(&self, case: usize, shows_all: bool) -> String {
-        let own = &self.cases[case];
-        let mut page = String::new();
-        for defect in own.diagnosis.open_defects() {
-            let block = account::Finding { claim: defect.to_string(), ..account::Finding::default() };
-            page += &format!("\n{}", render_finding(&block, &own.file, WIDTH));
-        }
-
-        let limit = if shows_all { usize::MAX } else { MAX_FINDINGS };
-        for finding in own.diagnosis.open().take(limit) {
-            let (block, file) = own.block(finding);
-            let (plan, command) = own.plan_of(finding);
-            let ending = show::block_ending("plan", plan, command.as_deref());
-            page += &format!("\n{}{ending}", render_finding(&block, &file, WIDTH));
-        }
-        if let rest @ 1.. = own.diagnosis.open().count().saturating_sub(limit) {
-            let _ = writeln!(page, "\n-v shows {rest} more findings.");
-        }
-        page
-    }
-}
-
-/// Wraps a line with a hanging indent. Names stay whole, so that they can be searched for, and so does an indented command.
-fn paragraph(text: &str) -> String {
-    let options = textwrap::Options::new(if text.starts_with(' ') { usize::MAX } else { WIDTH })
-        .subsequent_indent("  ")
-        .break_words(false)
-        .word_separator(textwrap::WordSeparator::AsciiSpace)
-        .word_splitter(textwrap::WordSplitter::NoHyphenation);
-    textwrap::fill(&sanitize_line(text), options) + "\n"
-}
-
-/// Writes an answer beside its question, or below a long one.
-fn write_row(page: &mut String, question: &str, answer: &str) {
-    const GAP: usize = 2;
-    let mut beside = question;
-    if question.chars().count() + GAP > ANSWER_COLUMN {
-        *page += &paragraph(question);
-        beside = "";
-    }
-    for row in textwrap::wrap(answer, WIDTH - ANSWER_COLUMN) {
-        let _ = writeln!(page, "{beside:<ANSWER_COLUMN$}{row}");
-        beside = "";
+            .fold(text + &words::shard_and_skipped(self.sweep), |text, clause| text + "; " + &clause)
     }
 }

@@ -12,11 +12,12 @@ use account::{Check, Finding, INVARIANT, InvariantKind, OutcomeKind, Remark, Ver
 
 use super::explanation::{self, Reruns};
 use super::failures::{FailureGroup, FailureKind, SeedList};
+use super::info::{ALL_RUNS, SweepInfo};
 use super::invariants::{InvariantTally, RunKey};
 use super::plan::{Plan, Skipped};
-use super::show::{ALL_RUNS, MAX_SEED_RANGES, SweepInfo, summary_of_counts, unreached};
 use super::summary::RunSummary;
 use super::totals::SweepTotals;
+use super::words::{MAX_SEED_RANGES, summary_of_counts, unreached};
 
 /// The check of everything but the scenario's own invariants.
 const OTHER_CHECKS: &str = "checkers and expectations";

@@ -161,7 +161,7 @@ pub fn has_missed_fault(report: &RunReport) -> bool {
 /// Returns the name that films have for a program's mistake, with hyphens as in the names of checkers.
 pub fn mistake_name(detail: &Detail) -> Option<String> {
     let Detail::Program { mistake, .. } = detail else { return None };
-    Some(reports::json::to_value(mistake).as_str()?.replace('_', "-"))
+    Some(serde_json::to_value(mistake).ok()?.as_str()?.replace('_', "-"))
 }
 
 /// Each pair has a mistake that users' files can name, and one that was split off from it later.

@@ -285,7 +285,7 @@ impl RunSummary {
             built_in_invariants: self.built_in_invariants,
             fault_steps: &self.fault_steps,
         };
-        reports::json::to_value(&json)
+        serde_json::to_value(&json).expect("all keys of a summary are strings")
     }
 
     /// Parses the output of [`RunSummary::to_json`]. An error names what is missing or does not belong to the

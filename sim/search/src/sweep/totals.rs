@@ -107,7 +107,7 @@ impl SweepTotals {
         self.members.values().chain([self]).map(|totals| &totals.invariants)
     }
 
-    pub(crate) fn has_own_invariants(&self) -> bool {
+    pub fn has_own_invariants(&self) -> bool {
         self.invariants_of_each_scenario().any(|own| !own.tallies().is_empty())
     }
 

@@ -1,5 +1,7 @@
 //! `highwater matrix`: measures the cost and benefit of durability settings over many seeds.
 
+mod show;
+
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,10 +10,10 @@ use account::Verdict;
 use clap::{Args, ValueEnum};
 use scenario::{ClientKind, Scenario, ScenarioFile};
 use search::matrix::cells::{Acks, Axes};
-use search::matrix::{Cell, measure, show};
+use search::matrix::{Cell, measure};
+use search::sweep::info::SweepInfo;
 use search::sweep::plan::{self, Plan};
 use search::sweep::pool::{self, StopReason};
-use search::sweep::show::SweepInfo;
 
 use super::forecast::Forecast;
 use super::groups::changes::{Edits, note_unchecked_invariants, warn_of_overrides};

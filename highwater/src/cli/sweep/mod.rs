@@ -2,6 +2,9 @@
 //!
 //! With `--max-faults`, [`super::plans`] runs plans of faults in place of each seed's one run.
 
+pub mod json;
+pub mod show;
+
 use std::io::IsTerminal;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -30,11 +33,11 @@ use crate::{Error, ErrorKind};
 use search::plans::Entrance;
 use search::sweep::checks;
 use search::sweep::explanation::Reruns;
+use search::sweep::info::SweepInfo;
 use search::sweep::merge::{self, MergeError, Merged};
 use search::sweep::plan::{self, Case, Plan};
 use search::sweep::pool::{self, StopReason};
 use search::sweep::seeds::SeedSet;
-use search::sweep::show::{self, SweepInfo};
 use search::sweep::summary::RunSummary;
 use search::sweep::totals::SweepTotals;
 use sim::runner;
@@ -323,8 +326,8 @@ fn tail(
     pages: &[Page],
     suites: &[Suite],
 ) -> serde_json::Map<String, Value> {
-    let mut tail = search::sweep::json::tail(plan, totals, info);
-    tail.extend(search::sweep::json::verdict_keys(suites));
+    let mut tail = json::tail(plan, totals, info);
+    tail.extend(json::verdict_keys(suites));
     if args.html.is_some() {
         tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
     }

@@ -6,16 +6,15 @@ use account::suite::Suite;
 use account::withheld::WithheldFaults;
 use account::{InvariantKind, OutcomeKind, Verdict};
 use scenario::event_names;
+use search::sweep::info::SweepInfo;
+use search::sweep::invariants::{InvariantTally, Margin, RunKey};
+use search::sweep::outages::{OutageDistribution, OutageQuantiles};
+use search::sweep::plan::Plan;
+use search::sweep::pool::StopReason;
+use search::sweep::summary::round;
+use search::sweep::totals::{SweepTotals, Tally};
 use serde::Serialize;
 use serde_json::{Map, Value};
-
-use super::invariants::{InvariantTally, Margin, RunKey};
-use super::outages::{OutageDistribution, OutageQuantiles};
-use super::plan::Plan;
-use super::pool::StopReason;
-use super::show::SweepInfo;
-use super::summary::round;
-use super::totals::{SweepTotals, Tally};
 
 #[derive(Serialize)]
 struct Summary<'a> {

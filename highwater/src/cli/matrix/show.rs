@@ -3,12 +3,11 @@
 use std::fmt::Write;
 
 use account::plain::counted;
+use search::matrix::Cell;
+use search::matrix::estimate::Estimate;
+use search::sweep::seeds::SeedSet;
 use serde::Serialize;
 use serde_json::Value;
-
-use super::Cell;
-use super::estimate::Estimate;
-use crate::sweep::seeds::SeedSet;
 
 const COLUMNS: usize = 9;
 /// In a terminal, the headings take two lines, to keep the table narrow.
@@ -203,9 +202,10 @@ pub fn json(scenario: &str, seeds: &SeedSet, cells: &[Cell], replay: impl Fn(usi
 
 #[cfg(test)]
 mod tests {
+    use search::matrix::cells::{Acks, Settings};
+    use search::matrix::measure::Measurement;
+
     use super::*;
-    use crate::matrix::cells::{Acks, Settings};
-    use crate::matrix::measure::Measurement;
 
     const SEED: u64 = 777;
 
