@@ -151,7 +151,7 @@ fn a_program_gets_only_the_variables_that_it_needs() {
 fn a_program_that_does_not_work_never_passes() {
     for (mode, restart, expected) in [
         ("crash", None, &["exited with 3 before it had connected", "no such module"][..]),
-        ("crash", Some("1s"), &["failed 5 times in a row", "no such module"]),
+        ("crash", Some("1s"), &["crashes in a loop", "no such module"]),
         ("crash-later", None, &["exited with 134 and was not started again", "bad record"]),
         ("crash-later", Some("3s"), &["crashes in a loop", "bad record"]),
         ("lost", None, &["never connected", "127.0.0.1:5432"]),

@@ -25,6 +25,8 @@ pub enum ProblemKind {
     UnmeasuredInvariant(usize),
     IdleClients,
     UncheckedMessages,
+    /// The right final state of a program is not known.
+    UncomparedState,
 }
 
 impl ProblemKind {

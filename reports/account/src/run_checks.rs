@@ -197,6 +197,9 @@ fn own_check(report: &RunReport, finding: &Finding) -> Option<Check> {
         ProblemKind::UncheckedMessages => {
             Some(Check::new("each acknowledged message was checked", Verdict::Undecided, remarks()))
         }
+        ProblemKind::UncomparedState => {
+            Some(Check::new("the final state was compared", Verdict::Undecided, remarks()))
+        }
         _ => None,
     }
 }

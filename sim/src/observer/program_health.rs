@@ -21,20 +21,15 @@ use super::last_error::LastError;
 use super::missing_feature::FeatureUse;
 use super::missing_file::{self, MissingFile};
 use super::program_output::{Output, Quote, without_styles};
+use super::restarts::STABLE_LIFETIME;
 
 /// The number of lines that are searched for the name of a missing file.
 const NOT_FOUND_LINES: usize = 12;
 /// The output of one process in one run.
 pub const MAX_OUTPUT_LINES: u64 = 500_000;
 pub const MAX_OUTPUT_BYTES: u64 = 64 << 20;
-/// The crashes after which a program that has never connected is not restarted again. It may be waiting for another.
-const MAX_CRASHES_UNCONNECTED: u32 = 5;
-/// The consecutive crashes after which a run ends. A correct program may crash for as long as the cluster is down.
-const MAX_CRASHES: u32 = 60;
 /// The consecutive crashes from which a program counts as being in a loop at the end of a run.
 const CRASH_LOOP: u32 = 3;
-/// An incarnation that lives this long ends a series of crashes.
-const STABLE_LIFETIME: Nanos = Nanos::from_secs(10);
 /// The number of refused addresses that a message names.
 const MAX_REFUSED: usize = 4;
 
@@ -46,6 +41,8 @@ pub struct ProgramHealth {
     nodes: Vec<String>,
     /// By client.
     crashes: SortedMap<String, Crashes>,
+    /// The time for which a program may keep crashing before any of its instances has connected.
+    time_to_connect: Nanos,
     fatal: Option<ProgramProblem>,
 }
 
@@ -82,10 +79,9 @@ struct Health {
     /// The length of the current series of crashes, and the longest life of its incarnations.
     crashes: u32,
     longest_life: Nanos,
-    /// Whether an intercept has hit the current or last incarnation.
-    was_intercepted: bool,
-    /// The number of crashes in the current series whose incarnation no intercept had hit.
-    unprovoked_crashes: u32,
+    first_crash_of_series: SimTime,
+    /// Whether it was still in a loop of crashes when its time to catch up was over.
+    crashes_without_end: bool,
     output: Output,
     last_errors: LastErrors,
     last_error: LastError,
@@ -137,8 +133,12 @@ impl ProgramProblem {
 impl ProgramHealth {
     pub(crate) fn new(scenario: &Scenario) -> ProgramHealth {
         let nodes = scenario.all_nodes().map(|node| node.name.clone()).collect();
-        let mut health =
-            ProgramHealth { dependencies: Dependencies::new(scenario), nodes, ..ProgramHealth::default() };
+        let mut health = ProgramHealth {
+            dependencies: Dependencies::new(scenario),
+            nodes,
+            time_to_connect: Nanos(scenario.finally.catch_up_time().0),
+            ..ProgramHealth::default()
+        };
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
             let is_function = program.is_function();
@@ -230,7 +230,6 @@ impl ProgramHealth {
                     .map(|problem| ProgramProblem::WrongProtocol { name: name.to_owned(), problem })
             }
             SimEventKind::Intercept(hit) => {
-                health.was_intercepted = true;
                 // It has reached a broker, and only the fault keeps the response from it.
                 health.connected |= hit.api.kafka().is_some();
                 None
@@ -244,7 +243,18 @@ impl ProgramHealth {
             SimEventKind::Program(kind) => return health.on_program_event(event.at, kind),
             _ => None,
         };
+        let has_exited = matches!(original, SimEventKind::Proc(ProcEvent::Exited { .. }));
+        let problem = problem.or_else(|| has_exited.then(|| self.never_starts(name, event.at))?);
         self.fatal = self.fatal.take().or(problem);
+    }
+
+    /// Returns the problem of a program that has crashed for all of its time, without getting as far as a connection.
+    fn never_starts(&self, process: &str, now: SimTime) -> Option<ProgramProblem> {
+        let health = &self.processes[process];
+        let is_overdue = health.crash_code.is_some()
+            && health.crashes >= CRASH_LOOP
+            && now >= health.first_crash_of_series + self.time_to_connect;
+        (is_overdue && !self.has_connected(&health.client)).then(|| health.crash_loop(process))
     }
 
     /// Returns whether any instance of a program has sent a request to a broker.
@@ -276,7 +286,7 @@ impl ProgramHealth {
                 && !health.sent_request
                 && (health.calls_program || hidden_servers)
                 && self.processes.values().any(|other| other.sent_request && other.connected);
-            health.final_problem(name, client_works || hands_over)
+            health.final_problem(name, client_works || hands_over, self.has_connected(&health.client))
         };
         // A broken dependency explains the problems of those that need it.
         let dependencies = self.processes.iter().filter(|(_, health)| health.is_dependency);
@@ -352,11 +362,17 @@ impl ProgramHealth {
         self.processes.get(process)?.last_error.lines()
     }
 
-    /// Returns whether a process has only just been started again, after a series of crashes.
+    /// Returns whether a process is down or has only just been started again, after a series of crashes.
     pub(crate) fn is_in_crash_loop(&self, process: &str, now: SimTime) -> bool {
         self.processes.get(process).is_some_and(|health| {
-            health.crashes >= CRASH_LOOP && health.started_at.is_some_and(|at| now < at + STABLE_LIFETIME)
+            let is_young = health.started_at.is_some_and(|at| now < at + STABLE_LIFETIME);
+            health.crashes >= CRASH_LOOP && (is_young || health.crash_code.is_some())
         })
+    }
+
+    /// Records that a process was still in a loop of crashes when its time to catch up was over.
+    pub(crate) fn on_endless_crashes(&mut self, process: &str) {
+        self.processes.get_mut(process).expect("it is a program").crashes_without_end = true;
     }
 
     /// Returns the number of a process's requests to brokers, and the API and the time of the last.
@@ -444,7 +460,6 @@ impl Health {
             ProcEvent::Started { .. } => {
                 (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
                 self.has_finished = false;
-                self.was_intercepted = false;
                 self.output.restart();
                 self.last_errors = LastErrors::default();
                 self.last_error = LastError::default();
@@ -453,7 +468,7 @@ impl Health {
                 return Some(ProgramProblem::CannotStart { name: name.to_owned(), reason: reason.clone() });
             }
             ProcEvent::Exited { code } if *code != 0 && !self.asked_to_stop => {
-                return self.on_crash(name, *code, life);
+                return self.on_crash(name, at, *code, life);
             }
             ProcEvent::AskedToStop
             | ProcEvent::Killed
@@ -473,28 +488,35 @@ impl Health {
 
     fn end_series_of_crashes(&mut self) {
         self.crashes = 0;
-        self.unprovoked_crashes = 0;
         self.longest_life = Nanos::ZERO;
     }
 
-    fn on_crash(&mut self, name: &str, code: i32, life: Nanos) -> Option<ProgramProblem> {
+    fn on_crash(&mut self, name: &str, at: SimTime, code: i32, life: Nanos) -> Option<ProgramProblem> {
         if life >= STABLE_LIFETIME && self.connected {
             self.end_series_of_crashes();
         }
+        if self.crashes == 0 {
+            self.first_crash_of_series = at;
+        }
         self.crashes += 1;
-        // To exit and be restarted is a correct way to wait until requests succeed again, however long that takes.
-        self.unprovoked_crashes += u32::from(!self.was_intercepted);
         self.longest_life = self.longest_life.max(life);
         (self.crash_code, self.crash_output) = (Some(code), self.output.quote());
-        let (name, crashes, output) = (name.to_owned(), self.crashes, self.output.quote());
-        let limit = if self.connected { MAX_CRASHES } else { MAX_CRASHES_UNCONNECTED };
-        if !self.restarts && self.serves() {
-            return Some(ProgramProblem::Crashed { name, code, output });
+
+        let name = name.to_owned();
+        let output = self.crash_output.clone();
+        match self.restarts {
+            false if self.serves() => Some(ProgramProblem::Crashed { name, code, output }),
+            false if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, output }),
+            _ => None,
         }
-        if !self.restarts && !self.connected {
-            return Some(ProgramProblem::CrashedAtOnce { name, code, output });
+    }
+
+    fn crash_loop(&self, name: &str) -> ProgramProblem {
+        ProgramProblem::CrashLoop {
+            name: name.to_owned(),
+            crashes: self.crashes,
+            output: self.crash_output.clone(),
         }
-        (self.unprovoked_crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, output })
     }
 
     /// Returns whether the process has connected, or is a server for other programs.
@@ -513,14 +535,25 @@ impl Health {
         warnings
     }
 
-    fn final_problem(&self, name: &str, client_works: bool) -> Option<ProgramProblem> {
+    /// Both flags are true if they hold for any instance of the program.
+    fn final_problem(
+        &self,
+        name: &str,
+        client_works: bool,
+        has_client_connected: bool,
+    ) -> Option<ProgramProblem> {
         self.started_at?;
+        // Such a program has had its time to recover, so it does not matter how often it has exited before.
+        if self.has_delivery && self.restarts && has_client_connected {
+            return self.crashes_without_end.then(|| self.crash_loop(name));
+        }
+        if self.crashes >= CRASH_LOOP && (self.crash_code.is_some() || !self.has_delivery || !self.connected)
+        {
+            return Some(self.crash_loop(name));
+        }
+
         let (name, output) = (name.to_owned(), self.crash_output.clone());
-        // A program with `delivery` has had to catch up, so crashes during an earlier outage do not count against it.
-        let is_looping = self.crashes >= CRASH_LOOP
-            && (self.crash_code.is_some() || !self.has_delivery || !self.connected);
         match self.crash_code {
-            _ if is_looping => Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, output }),
             Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, output }),
             Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, output }),
             _ if client_works => None,

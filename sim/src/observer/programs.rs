@@ -28,6 +28,7 @@ pub struct ProgramVerdicts {
     indexes: SortedMap<Arc<str>, usize>,
     /// Empty until the end of the run.
     pub reports: BTreeMap<String, ProgramReport>,
+    pub uncompared_states: Vec<String>,
 }
 
 impl ProgramVerdicts {
@@ -50,6 +51,7 @@ impl ProgramVerdicts {
             scenario: Arc::new(scenario.clone()),
             indexes,
             reports: BTreeMap::new(),
+            uncompared_states: Vec::new(),
         }))
     }
 
@@ -215,6 +217,7 @@ impl Observer {
     pub(crate) fn report_programs(&mut self, verdict: Option<ProgramVerdict>, at: SimTime) -> Vec<String> {
         let Some((verdicts, verdict)) = self.verdicts.as_mut().zip(verdict) else { return Vec::new() };
         verdicts.reports = verdict.reports;
+        verdicts.uncompared_states = verdict.uncompared_states;
         for process in self.roles.iter().flatten() {
             if let (Role::Client(role), Some(copies)) = (process.role, verdict.duplicated.get(&process.name))
             {

@@ -2,11 +2,18 @@
 //!
 //! The rules are those of systemd's `Restart=on-failure`. A process stays down if it exits with 0, or was asked to stop.
 //! A supervisor cannot restore power. A process that its liveness probe has stopped is always started again.
+//!
+//! A program with a delivery backs off: its delay doubles with each crash that follows soon after a start.
 
 use scenario::{NodeDef, Scenario};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcEvent, SimTime};
+
+/// A process that lives this long ends a series of crashes, as in Docker.
+pub(super) const STABLE_LIFETIME: Nanos = Nanos::from_secs(10);
+/// A delay does not double beyond this.
+const MAX_BACKOFF: Nanos = Nanos::from_secs(30);
 
 /// The restarts that are pending.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +25,35 @@ pub struct Restarts {
     /// Those of them that their liveness probe is stopping.
     unhealthy: SortedSet<String>,
     due: SortedMap<String, SimTime>,
+    backoffs: SortedMap<String, Backoff>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Backoff {
+    started: SimTime,
+    /// The delay after the last crash, or zero if the last incarnation has ended in another way.
+    last_delay: Nanos,
+}
+
+impl Backoff {
+    /// Follows the life of a process, and returns the delay of the restart that this event may cause.
+    fn delay_after(&mut self, at: SimTime, event: &ProcEvent, first_delay: Nanos) -> Nanos {
+        match event {
+            ProcEvent::Started { .. } => self.started = at,
+            ProcEvent::Exited { code } if *code != 0 => {
+                let is_in_series = at.since(self.started) < STABLE_LIFETIME;
+                let doubled =
+                    if is_in_series { Nanos(self.last_delay.0.saturating_mul(2)) } else { Nanos::ZERO };
+                self.last_delay = doubled.min(MAX_BACKOFF).max(first_delay);
+                return self.last_delay;
+            }
+            ProcEvent::Exited { .. } | ProcEvent::Killed | ProcEvent::AskedToStop => {
+                self.last_delay = Nanos::ZERO
+            }
+            _ => {}
+        }
+        first_delay
+    }
 }
 
 impl Restarts {
@@ -26,6 +62,11 @@ impl Restarts {
         for client in &scenario.clients {
             let Some(delay) = client.restart else { continue };
             restarts.delays.extend(client.processes().into_iter().map(|name| (name, Nanos(delay.0))));
+            if client.program().is_some_and(|program| program.delivery.is_some()) {
+                restarts
+                    .backoffs
+                    .extend(client.processes().into_iter().map(|name| (name, Backoff::default())));
+            }
         }
         let delay_of = |node: &NodeDef| Some((node.name.clone(), Nanos(node.restart?.0)));
         restarts.delays.extend(scenario.all_nodes().filter_map(delay_of));
@@ -33,7 +74,9 @@ impl Restarts {
     }
 
     pub(super) fn on_process_event(&mut self, at: SimTime, name: &str, event: &ProcEvent) {
-        let Some(delay) = self.delays.get(name) else { return };
+        let Some(&first_delay) = self.delays.get(name) else { return };
+        let delay =
+            self.backoffs.get_mut(name).map_or(first_delay, |it| it.delay_after(at, event, first_delay));
         match event {
             ProcEvent::Started { .. } => {
                 self.stopping.remove(name);
@@ -42,7 +85,7 @@ impl Restarts {
             }
             ProcEvent::AskedToStop => _ = self.stopping.insert(name.to_owned()),
             ProcEvent::Exited { .. } | ProcEvent::Killed if self.unhealthy.contains(name) => {
-                self.due.insert(name.to_owned(), at + *delay);
+                self.due.insert(name.to_owned(), at + delay);
             }
             ProcEvent::Exited { code: 0 } => {}
             ProcEvent::Exited { .. }
@@ -51,7 +94,7 @@ impl Restarts {
             | ProcEvent::OpenFailed { .. }
                 if !self.stopping.contains(name) =>
             {
-                self.due.insert(name.to_owned(), at + *delay);
+                self.due.insert(name.to_owned(), at + delay);
             }
             _ => {}
         }
@@ -89,5 +132,28 @@ impl Restarts {
 
     pub(crate) fn next_due(&self) -> Option<SimTime> {
         self.due.values().min().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_delay_doubles_only_within_a_series_of_crashes() {
+        let mut backoff = Backoff::default();
+        let mut delay_after = |life: u64, end: ProcEvent| {
+            backoff.started = SimTime::ZERO;
+            backoff.delay_after(SimTime::ZERO + Nanos::from_secs(life), &end, Nanos::from_secs(1))
+        };
+        let crash = || ProcEvent::Exited { code: 1 };
+
+        for seconds in [1, 2, 4, 8, 16, 30, 30] {
+            assert_eq!(delay_after(0, crash()), Nanos::from_secs(seconds));
+        }
+        assert_eq!(delay_after(10, crash()), Nanos::from_secs(1));
+        assert_eq!(delay_after(9, crash()), Nanos::from_secs(2));
+        assert_eq!(delay_after(0, ProcEvent::Killed), Nanos::from_secs(1));
+        assert_eq!(delay_after(0, crash()), Nanos::from_secs(1));
     }
 }

@@ -55,7 +55,7 @@ fn finding(report: &RunReport, problem: &Problem) -> Option<Finding> {
             ..bare(Verdict::Expectation)
         },
         ProblemKind::IdleClients => bare(Verdict::Expectation),
-        ProblemKind::UncheckedMessages => bare(Verdict::Undecided),
+        ProblemKind::UncheckedMessages | ProblemKind::UncomparedState => bare(Verdict::Undecided),
     })
 }
 

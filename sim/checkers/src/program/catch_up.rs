@@ -2,7 +2,7 @@
 //!
 //! Waiting costs real time, so the wait ends as soon as nothing more can change the verdict. A program that lacks a
 //! result gets all of `finally.within`, counted from the time at which nothing outside the program holds it up. A slow
-//! program gets that time again with each new result, and so does one that is restarted, a few times.
+//! program gets that time again with each new result. It does not matter how often the program exits meanwhile.
 
 use std::collections::BTreeMap;
 
@@ -30,10 +30,6 @@ const MAX_TIMEOUT: Nanos = Nanos::from_millis(900_000);
 const FOREIGN_TRANSACTION_TIME: Nanos = Nanos::from_millis(72_000);
 /// The longest default interval at which Kafka's libraries refresh their metadata. Most have half of it.
 const MAX_METADATA_AGE: Nanos = Nanos::from_millis(600_000);
-/// The number of crashes of each instance on a healthy cluster after which more time would not help.
-const MAX_CRASHES: usize = 10;
-/// The number of restarts of each instance without a new result that begin the time again.
-const MAX_RESTARTS: usize = 2;
 /// The time without activity after which no further results are awaited, if their number is not known in advance and
 /// all inputs have equally many.
 const QUIET_WHEN_UNIFORM: Nanos = Nanos::from_millis(10_000);
@@ -79,7 +75,11 @@ pub struct Situation {
     /// Whether all partitions have a leader and their full ISR, apart from brokers that stay down, and no transaction is
     /// open in the input topic.
     pub is_available: bool,
+    /// Whether an instance runs or will be restarted.
     pub is_running: bool,
+    pub awaits_restart: bool,
+    /// Whether an instance has crashed several times in a row, and has not stayed up since.
+    pub is_in_crash_loop: bool,
 }
 
 /// The wait for one program.
@@ -173,7 +173,7 @@ impl Wait {
             true => self.producer_is_done(journal, now),
             false => self.consumer_is_done(progress, situation),
         };
-        if is_done {
+        if is_done && !situation.is_in_crash_loop {
             return Some(Ending::CaughtUp);
         }
         self.schedule_commands(progress, now);
@@ -184,17 +184,29 @@ impl Wait {
             return (now >= self.healed + self.within + FOREIGN_TRANSACTION_TIME)
                 .then_some(Ending::ClusterUnavailable);
         };
-        let crashes = journal.runs.iter().filter_map(|run| run.end).filter(|end| end.at.time > available);
-        if crashes.count() >= MAX_CRASHES * journal.latest.len() || self.is_cut_off(now) {
-            return Some(Ending::TimedOut { since: self.healed, until: now });
+
+        let start = [self.stale_request, self.stale_metadata, self.last_progress()]
+            .into_iter()
+            .fold(available, SimTime::max);
+        if now < start + self.within && !self.is_cut_off(now) {
+            return None;
         }
-        let start =
-            [self.stale_request, self.stale_metadata, self.last_progress(), self.last_restart(journal)]
-                .into_iter()
-                .fold(available, SimTime::max);
-        let is_over = now >= start + self.within
-            && (!progress.has_backlog() || now >= self.timeouts_end(journal) + self.within);
+        let start = if progress.has_backlog() { start.max(self.timeouts_end(journal)) } else { start };
+        let deadline = start + self.within;
+        let is_over =
+            self.is_cut_off(now) || now >= deadline && !self.awaits_last_start(journal, situation, deadline);
         is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
+    }
+
+    /// The delay of a restart is not the program's choice. So each instance that keeps exiting gets one start after the
+    /// deadline, and a process that has just been started gets all of `within`.
+    fn awaits_last_start(&self, journal: &Journal, situation: &Situation, deadline: SimTime) -> bool {
+        let instances = journal.latest.len();
+        let late_starts = journal.runs.iter().filter(|run| run.started >= deadline).count();
+        let has_time_left = |run: &Run| run.end.is_none() && situation.now < run.started + self.within;
+
+        late_starts < instances && situation.awaits_restart
+            || late_starts <= instances && journal.runs.iter().any(has_time_left)
     }
 
     fn note_progress(&mut self, progress: &Progress<'_>, now: SimTime) {
@@ -221,15 +233,6 @@ impl Wait {
             && !(needs_all_results && self.has_unresolved(progress))
     }
 
-    /// Returns the time of the last restart that begins the time again. The exit stands in for one that is pending.
-    fn last_restart(&self, journal: &Journal) -> SimTime {
-        let since = self.progress.1;
-        let starts = journal.runs.iter().map(|run| run.started);
-        let exits = journal.latest.values().filter_map(|run| Some(journal.runs[*run].end?.at.time));
-        let restarts = starts.chain(exits).filter(|at| *at > since).take(MAX_RESTARTS * journal.latest.len());
-        restarts.fold(self.healed, SimTime::max)
-    }
-
     /// Asks for the results commands as soon as they may show all results, and until then only to see progress.
     fn schedule_commands(&mut self, progress: &Progress<'_>, now: SimTime) {
         if progress.delivery.commands().next().is_none() {
@@ -247,12 +250,17 @@ impl Wait {
         }
     }
 
-    /// A producer may never be idle. It is stopped once it has had the chance to send what the faults held up.
+    /// A producer may never be idle. It is stopped once it has had the chance to send what the faults held up, and
+    /// what has failed.
     fn producer_is_done(&self, journal: &Journal, now: SimTime) -> bool {
         let Some(available) = self.available_since else { return false };
         let is_held_up =
             journal.open_requests().any(|(api, sent)| api == ApiKey::Produce && sent < available);
-        !is_held_up && now >= available + RECONNECT_TIME
+        let may_retry = || {
+            let is_owed = journal.forbids_loss() && now < available + self.within;
+            is_owed && journal.unconfirmed_records().any(|(_, attempt)| attempt.act.at.time < available)
+        };
+        !is_held_up && now >= available + RECONNECT_TIME && !may_retry()
     }
 
     fn has_unresolved(&mut self, progress: &Progress<'_>) -> bool {
@@ -301,9 +309,10 @@ impl Wait {
             .max()
             .unwrap_or(Nanos::ZERO)
             .min(MAX_TIMEOUT);
-        let last_counted = self.last_restart(journal).max(self.stale_request + session + self.within);
+        let last_counted = self.stale_request + session + self.within;
         let counts = |at: &SimTime| *at <= last_counted;
-        let ends = journal.runs.iter().filter_map(|run| Some(run.end?.at.time));
+        let members = journal.runs.iter().filter(|run| run.session_timeout.is_some());
+        let ends = members.filter_map(|run| Some(run.end?.at.time));
         let sessions_end = ends.filter(counts).fold(self.stale_request, SimTime::max) + session;
         let open = journal.output.undecided().filter(|open| counts(&open.began.at.time));
         open.map(|open| abort_time(open.began.at.time, open.timeout)).fold(sessions_end, SimTime::max)

@@ -102,6 +102,8 @@ pub struct ProgramVerdict {
     pub findings: Vec<ProgramFinding>,
     /// The reasons why guarantees could not be checked.
     pub problems: Vec<String>,
+    /// The reasons why final states could not be compared.
+    pub uncompared_states: Vec<String>,
     pub reports: BTreeMap<String, ProgramReport>,
     /// For each process: the second copies that its retries have written.
     pub duplicated: BTreeMap<Arc<str>, BTreeSet<(TopicPartition, i64)>>,
@@ -403,6 +405,7 @@ impl Programs {
                 verdict.findings.append(&mut judgement.findings);
                 (report.delivery, abandoned) = (Some(judgement.report(delivery)), judgement.abandoned);
                 verdict.problems.extend(judgement.problem);
+                verdict.uncompared_states.extend(judgement.uncompared_state);
             }
             report.warnings = case.warnings(abandoned);
             verdict.reports.insert(journal.name.clone(), report);

@@ -2,16 +2,15 @@
 //!
 //! Automatic commits are no such habit: a consumer that finishes its work between polls commits only finished work.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use account::{PlaceRole, ProgramWarning};
+use account::ProgramWarning;
 use wire::sans_io::Nanos;
 
 use super::STOP_GRACE;
 use super::case::{Case, times};
 use super::delivery::Medium;
 use super::journal::{Answer, Commit, ExclusiveId, JumpReason, PartitionId, SharedId, Stamp, quotation};
-use super::log::Fate;
 use crate::Checker;
 
 /// The number of occurrences from which something is no coincidence.
@@ -22,7 +21,6 @@ impl Case<'_> {
         let journal = self.journal;
         let may_lose = journal.delivery.is_none() || journal.forbids_loss();
         let is_ordered = journal.delivery.as_ref().is_none_or(|delivery| delivery.ordered);
-        let only_produces = journal.delivery.as_ref().is_none_or(|delivery| delivery.from.is_empty());
         let not_running = || {
             format!("No instance of {} ran at the end, so {abandoned} inputs were not checked.", journal.name)
         };
@@ -39,7 +37,7 @@ impl Case<'_> {
             ("read-uncommitted", self.read_uncommitted()),
             ("weak-acks", self.weak_acks().filter(|_| may_lose)),
             ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
-            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && only_produces)),
+            ("not-sent-again", journal.delivery.is_none().then(|| self.not_sent_again()).flatten()),
             (Checker::SharedId.name(), self.shared_id()),
             ("poll-interval", self.poll_interval()),
             ("ignores-sigterm", self.ignores_sigterm()),
@@ -190,12 +188,10 @@ impl Case<'_> {
     }
 
     fn weak_acks(&self) -> Option<String> {
-        let attempt = self
-            .journal
-            .output
-            .attempts
-            .iter()
-            .find(|attempt| attempt.acks != -1 && self.matters(&attempt.partition.topic))?;
+        let attempt =
+            self.journal.output.attempts.iter().find(|attempt| {
+                attempt.acks != -1 && self.journal.keeps_records_in(&attempt.partition.topic)
+            })?;
         Some(format!(
             "{} writes to {} with acks={}, so the failure of one broker can lose records.",
             self.who(attempt.act.run),
@@ -205,8 +201,12 @@ impl Case<'_> {
     }
 
     fn no_idempotence(&self) -> Option<String> {
-        let mut attempts =
-            self.journal.output.attempts.iter().filter(|attempt| self.matters(&attempt.partition.topic));
+        let mut attempts = self
+            .journal
+            .output
+            .attempts
+            .iter()
+            .filter(|attempt| self.journal.keeps_records_in(&attempt.partition.topic));
         let attempt = attempts.find(|attempt| attempt.sequence.is_none() && attempt.acks != 0)?;
         Some(format!(
             "{} writes to {} without idempotence, so a retry can repeat or reorder records.",
@@ -215,35 +215,13 @@ impl Case<'_> {
         ))
     }
 
-    /// Returns whether the records of a topic are the program's outcomes. Without a guarantee, all of them may be.
-    fn matters(&self, topic: &str) -> bool {
-        self.journal.delivery.is_none()
-            || matches!(self.journal.role_of(topic), PlaceRole::Results | PlaceRole::DeadLetters)
-    }
-
-    /// Finds records that failed for good, unless the program was killed or has stated what it considers sent.
+    /// With a delivery, such a record is a finding.
     fn not_sent_again(&self) -> Option<String> {
-        let sends = self.sends().filter(|(_, attempt, _)| {
-            self.matters(&attempt.partition.topic) && attempt.transaction.is_none()
-        });
-        let written = sends.clone().filter(|(id, attempt, _)| {
-            self.placement.fate(*id) != Fate::Absent || self.journal.output.is_confirmed(attempt)
-        });
-        let written: BTreeSet<u64> = written.map(|(.., record)| record.fingerprint).collect();
-        let is_killed = |run: usize| self.journal.runs[run].end.is_some_and(|end| end.exit_code.is_none());
-        let failed = sends.filter(|(_, attempt, record)| {
-            !written.contains(&record.fingerprint) && !is_killed(attempt.act.run)
-        });
-        let (_, attempt, _) = failed.last().filter(|_| self.journal.output.stated.is_empty())?;
-        let outcome = match attempt.answer {
-            Answer::Error { error, .. } => format!("received {}", error.name()),
-            _ => "received no response".to_owned(),
-        };
+        let last = self.attempt(*self.given_up_records().last()?);
         Some(format!(
-            "{} sent a record to {} at {}, {outcome}, and did not send it again. It is not in the log.",
-            self.who(attempt.act.run),
-            attempt.partition,
-            self.time(attempt.act.at)
+            "A record for {} is not in the log. {}",
+            last.partition,
+            self.explain_failed_send(last, None).facts
         ))
     }
 

@@ -74,7 +74,8 @@ pub(crate) const RESTART: Field = opt(
     "restart",
     Schema::Duration,
     "If the client is killed or fails, it starts again after this delay. It stays down after `stop`, and \
-     after it exits with code 0. Default: it stays down.",
+     after it exits with code 0. For a program with a `delivery`, the delay doubles with each crash within \
+     10 s of a start, up to 30 s. Default: it stays down.",
 );
 
 /// The keys that several kinds of clients share. The reference page describes them once.

@@ -150,6 +150,9 @@ impl ScenarioRunner {
             verdicts.programs.stop_waiting(index, ending, situation);
             if matches!(ending, Ending::TimedOut { .. }) {
                 self.record_stall(env, client);
+                for process in self.looping_processes(env.probe(), client) {
+                    self.observer.programs.on_endless_crashes(&process);
+                }
                 self.observer.add_entry(
                     env.now(),
                     &client.name,
@@ -201,10 +204,7 @@ impl ScenarioRunner {
         let ends = inputs.iter().filter_map(|(from, index)| {
             Some((TopicPartition::new(*from, *index), view.leader_log(from, *index)?.0))
         });
-        let runs = |name: &String| {
-            self.observer.restarts.is_pending(name)
-                || probe.process(name).is_some_and(|proc| probe.is_alive(proc))
-        };
+        let processes = program.client.processes();
         let is_available = || {
             let mut partitions = self.observer.cluster.partitions.iter();
             partitions.all(|((topic, index), state)| {
@@ -216,11 +216,27 @@ impl ScenarioRunner {
             ends: ends.collect(),
             has_all_ends: false,
             is_available: program.wait.has_seen_cluster_available() || is_available(),
-            is_running: program.client.processes().iter().any(runs),
+            is_running: processes.iter().any(|name| self.runs_or_restarts(probe, name)),
+            awaits_restart: processes.iter().any(|name| self.observer.restarts.is_pending(name)),
+            is_in_crash_loop: !self.looping_processes(probe, program.client).is_empty(),
         };
         situation.has_all_ends = situation.ends.len() == inputs.len();
         let ending = verdicts.programs.poll(program.index, &mut program.wait, &situation);
         program.last = ending.map(|ending| (ending, situation));
+    }
+
+    fn runs_or_restarts(&self, probe: &impl ClusterProbe, process: &str) -> bool {
+        self.observer.restarts.is_pending(process)
+            || probe.process(process).is_some_and(|proc| probe.is_alive(proc))
+    }
+
+    /// Returns the instances of a program that keep crashing, and that no step has stopped.
+    fn looping_processes(&self, probe: &impl ClusterProbe, client: &Client) -> Vec<String> {
+        let mut processes = client.processes();
+        processes.retain(|name| {
+            self.observer.programs.is_in_crash_loop(name, probe.now()) && self.runs_or_restarts(probe, name)
+        });
+        processes
     }
 
     /// Sends SIGTERM, and SIGKILL to the processes that are left after the grace period.

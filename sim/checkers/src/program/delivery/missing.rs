@@ -170,7 +170,7 @@ impl<'a> Case<'a> {
 
     /// Explains a record whose last attempt was not acknowledged. `done` is the time and the predicate of the act with
     /// which the program declared the work on it complete.
-    pub(super) fn explain_failed_send(
+    pub(in crate::program) fn explain_failed_send(
         &self,
         attempt: &Attempt,
         done: Option<(Stamp, String)>,

@@ -1,6 +1,7 @@
 //! Checks a program's guarantee: ties each result to the inputs that it names, and counts.
 
 mod copies;
+mod given_up;
 mod loss;
 mod missing;
 mod order;
@@ -42,6 +43,8 @@ pub struct Judgement {
     pub findings: Vec<ProgramFinding>,
     /// The reason why the guarantee could not be checked. Such a run does not pass.
     pub problem: Option<String>,
+    /// The reason why the final state could not be compared. Such a run is undecided.
+    pub uncompared_state: Option<String>,
     pub inputs: u64,
     /// The number of inputs that have all their results.
     pub processed: u64,

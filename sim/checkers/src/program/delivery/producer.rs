@@ -1,7 +1,7 @@
 //! Checks the guarantee of a program without inputs.
 //!
 //! The messages of such a program are those that it states with a line `highwater: sent ID`. If it states none, they
-//! are its acknowledged records.
+//! are the records that it has sent, apart from those that it was still retrying when it was ended.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +16,9 @@ use crate::program::journal::Act;
 use crate::program::log::{Fate, SendId};
 use crate::program::names::Words;
 use crate::program::resends::Misplaced;
+
+const CHANGED_RETRY: &str =
+    " If it did, with another time or id, print \"highwater: sent ID\" for each message.";
 
 impl Case<'_> {
     pub(super) fn judge_producer(&self, delivery: &Delivery, topic: &str) -> Judgement {
@@ -59,6 +62,19 @@ impl Case<'_> {
             judgement.inputs += 1;
             if self.journal.forbids_loss() {
                 report(Checker::MissingResult, self.explain_absent(id), &[id]);
+            }
+        }
+
+        for id in self.given_up_records().into_iter().filter(is_own) {
+            judgement.inputs += 1;
+            if self.journal.forbids_loss() {
+                let mut explanation = self.explain_failed_send(self.attempt(id), None);
+                explanation.facts += CHANGED_RETRY;
+                report(
+                    Checker::MissingResult,
+                    (format!("{} is not in {topic}.", self.label(id)), explanation),
+                    &[id],
+                );
             }
         }
 

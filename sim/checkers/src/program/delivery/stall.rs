@@ -193,7 +193,7 @@ impl Case<'_> {
     }
 
     /// Returns the end of a run, unless it was still running when the end of the scenario stopped the program.
-    fn end_before_stop(&self, run: RunId) -> Option<End> {
+    pub(super) fn end_before_stop(&self, run: RunId) -> Option<End> {
         self.journal.runs[run].end.filter(|end| self.journal.stopped_at.is_none_or(|stop| end.at < stop))
     }
 

@@ -1,4 +1,7 @@
 //! Compares the final state of a command or a topic with the expected one.
+//!
+//! The expected state is that after each input was processed once. If the cluster has lost an input or an offset, nobody
+//! knows the right state, so a difference is undecided. It is allowed only where it is traced to the loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,6 +12,7 @@ use scenario::program::{Delivery, Sink};
 use super::{Input, Judgement};
 use crate::Checker;
 use crate::evidence::Exemption;
+use crate::history::Message;
 use crate::mistake::Mistake;
 use crate::program::case::Case;
 use crate::program::journal::{PartitionId, Stamp, key_hash, quotation};
@@ -19,9 +23,17 @@ const MAX_SHOWN: usize = 3;
 
 impl Case<'_> {
     pub(super) fn check_state(&self, delivery: &Delivery, inputs: &[Input<'_>], judgement: &mut Judgement) {
-        // The expected state is that after all inputs.
+        let name = &self.journal.name;
         let is_comparable = judgement.problem.is_none() && judgement.abandoned == 0;
-        let (mut differences, mut lost_values) = (Vec::new(), Vec::new());
+        if judgement.abandoned > 0 && delivery.state.values().any(Option::is_some) {
+            let left = counted(judgement.abandoned, "input");
+            judgement.uncompared_state = Some(format!(
+                "the final state of {name} could not be compared, because no instance ran at the end to process {left}"
+            ));
+        }
+
+        let mut differences = Vec::new();
+        let mut exemptions = Vec::new();
         for (index, sink) in delivery.to.iter().enumerate() {
             let place = delivery.place(index);
             let found = match sink {
@@ -32,8 +44,9 @@ impl Case<'_> {
             if is_comparable && let Some(Some(expected)) = delivery.state.get(&place) {
                 if found != *expected {
                     differences.push(self.difference(&place, &found, expected));
-                    lost_values
-                        .push(sink.topic().and_then(|topic| self.lost_last_values(topic, &found, expected)));
+                    let lost_result =
+                        sink.topic().and_then(|topic| self.lost_last_values(topic, &found, expected));
+                    exemptions.push(lost_result.or_else(|| self.lost_named_inputs(inputs, &found, expected)));
                 }
                 judgement.same_state = Some(differences.is_empty());
             }
@@ -42,15 +55,26 @@ impl Case<'_> {
         if differences.is_empty() {
             return;
         }
-        let headline = format!("The final state of {} is not the expected one.", self.journal.name);
+
+        let exemption = exemptions.into_iter().reduce(Option::and).flatten();
+        let loss =
+            self.lost_input(inputs).or_else(|| inputs.iter().find_map(|input| self.any_lost_commit(input)));
+        if let (None, Some(loss)) = (&exemption, loss) {
+            judgement.same_state = None;
+            judgement.uncompared_state = Some(format!(
+                "the final state of {name} is not the expected one, and the cluster has lost an input or an offset. {} {} \
+                 Nothing shows whether that loss explains it. Check \"state\" in a scenario without such a loss",
+                loss.evidence,
+                differences.join(" ")
+            ));
+            return;
+        }
+
+        let headline = format!("The final state of {name} is not the expected one.");
         let mut facts = differences.join(" ") + &self.state_facts(inputs, judgement);
         if inputs.iter().any(|input| self.fetches(input).len() > 1) {
             facts += " If an input counts twice, make the handler idempotent, for example with a unique key.";
         }
-        // Nothing shows which inputs a line or a value comes from, so one lost or repeated input can explain all of them.
-        let exemption = (lost_values.into_iter().reduce(Option::and).flatten())
-            .or_else(|| self.lost_input(inputs))
-            .or_else(|| inputs.iter().find_map(|input| self.any_lost_commit(input)));
         Mistake::Unknown
             .because(facts)
             .allowed_by(exemption)
@@ -76,6 +100,32 @@ impl Case<'_> {
             self.explain_gone(self.gone(&[id])?, "it").exemption
         };
         differing_keys(found, expected).map(loss).reduce(Option::and).flatten()
+    }
+
+    /// Returns why the cluster may have lost inputs, if the state lacks only entries that name such an input.
+    fn lost_named_inputs(
+        &self,
+        inputs: &[Input<'_>],
+        found: &FinalState,
+        expected: &FinalState,
+    ) -> Option<Exemption> {
+        let lacking: Vec<String> = match (found, expected) {
+            (FinalState::Lines(found), FinalState::Lines(expected))
+                if lines_beyond(found, expected).next().is_none() =>
+            {
+                lines_beyond(expected, found).cloned().collect()
+            }
+            (FinalState::LastValues(found), FinalState::LastValues(expected)) => {
+                let entry = |key: &String| Some(format!("{key} {}", expected.get(key)?));
+                differing_keys(found, expected).map(entry).collect::<Option<_>>()?
+            }
+            _ => return None,
+        };
+
+        let is_lost =
+            |message: &Message| !inputs.iter().any(|input| input.message == *message && input.needs_result);
+        let names_lost_input = |entry: &String| self.names.in_line(entry, None).iter().any(is_lost);
+        self.lost_input(inputs).filter(|_| lacking.iter().all(names_lost_input))
     }
 
     /// Returns why the cluster may have lost a commit between any two successive fetches of an input.

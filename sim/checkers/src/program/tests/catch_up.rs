@@ -13,11 +13,22 @@ fn report(script: &str) -> String {
 }
 
 #[test]
-fn a_restart_begins_the_time_again_but_a_crash_loop_does_not() {
+fn a_program_gets_one_start_after_its_deadline() {
     let late = "fetch 0 2; send 0; after 19 exit 1; after 22 start; after 35 fetch 0 2; after 35 send 1";
     assert_eq!(wait(late), (true, 35));
     let crashes = (1..9).map(|n| format!("; after {0} exit 1; after {0} start", 15 * n));
-    assert_eq!(wait(&format!("fetch 0 2; send 0{}", String::from_iter(crashes))), (false, 50));
+    assert_eq!(wait(&format!("fetch 0 2; send 0{}", String::from_iter(crashes))), (false, 45));
+}
+
+#[test]
+fn the_number_of_exits_before_the_deadline_does_not_matter() {
+    let exits = String::from_iter((1..18).map(|n| format!("; after {n} exit 1; after {n} start")));
+    assert_eq!(wait(&format!("fetch 0 2; send 0{exits}; after 19 fetch 0 2; after 19 send 1")), (true, 19));
+}
+
+#[test]
+fn a_program_in_a_loop_of_crashes_has_not_caught_up() {
+    assert_eq!(wait("set crash-loop; fetch 0 2; send 0; send 1"), (false, 20));
 }
 
 #[test]

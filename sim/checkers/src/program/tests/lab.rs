@@ -643,8 +643,15 @@ impl Lab {
         loop {
             let mut ends = BTreeMap::from([(TopicPartition::new("orders", 0), self.inputs)]);
             ends.extend(self.has("added-partition").then(|| (TopicPartition::new("orders", 1), 1)));
-            let situation =
-                Situation { now: self.now, ends, has_all_ends: true, is_available: true, is_running };
+            let situation = Situation {
+                now: self.now,
+                ends,
+                has_all_ends: true,
+                is_available: true,
+                is_running,
+                awaits_restart: is_running && self.running.is_empty(),
+                is_in_crash_loop: self.has("crash-loop"),
+            };
             if let Some(ending) = self.programs.poll(0, &mut wait, &situation) {
                 self.programs.stop_waiting(0, ending, situation);
                 return (ending, self.now.since(healed).0 / 1_000_000_000);

@@ -707,7 +707,6 @@ fn risky_habits_are_warnings() {
         ("", "resume -1; latest 0; fetch 0 2; send 0; send 1", "starts-at-latest"),
         ("", "set acks=1; fetch 0 2; send 0; send 1", "weak-acks"),
         ("ordered", "set not-idempotent; fetch 0 2; send 0; send 1", "no-idempotence"),
-        ("producer", "send a INVALID_RECORD; send b", "not-sent-again"),
         ("", "fetch 0 2; send 0; send 1; term; wait 30; kill", "ignores-sigterm"),
         ("", "fetch 0 2; send 0; kill", "not-running"),
     ];
@@ -716,6 +715,25 @@ fn risky_habits_are_warnings() {
             let names: Vec<&str> =
                 verdict.reports["billing"].warnings.iter().map(|warning| warning.name).collect();
             assert_eq!((names, verdict.findings), (vec![name], Vec::new()), "{script}");
+        }
+    }
+}
+
+#[test]
+fn a_producer_must_repeat_a_failed_write_unless_it_is_ended_while_it_retries() {
+    for (script, is_lost) in [
+        ("send a INVALID_RECORD; send b", true),
+        ("send b; send a INVALID_RECORD; exit 1; start", true),
+        ("send b; send a NOT_ENOUGH_REPLICAS", true),
+        ("send b; send a NOT_ENOUGH_REPLICAS; exit 0", true),
+        ("send a INVALID_RECORD; send b; send a", false),
+        ("send a INVALID_RECORD; send b; after 15 send a", false),
+        ("send b; send a INVALID_RECORD; kill", false),
+        ("send b; send a NOT_ENOUGH_REPLICAS; term; exit 0", false),
+    ] {
+        for verdict in verdicts("producer", script) {
+            let mistakes = Vec::from_iter(verdict.findings.iter().map(|finding| finding.mistake()));
+            assert_eq!(mistakes, Vec::from_iter(is_lost.then_some(Mistake::FailureIgnored)), "{script}");
         }
     }
 }

@@ -378,22 +378,32 @@ fn rows_and_calls_have_an_order() {
 }
 
 #[test]
-fn only_an_allowed_loss_that_can_change_a_state_excuses_it() {
+fn a_loss_excuses_only_the_state_that_is_traced_to_it() {
     let two_keys = "'to': 'invoices', 'state': { 'invoices': { 'k': 'two', 'never-written': 'one' } }";
-    for (keys, script, is_excused) in [
-        (VALUES, "set unclean; send one; send two gone", true),
-        (VALUES, "set unclean; send two gone; send one", false),
-        (VALUES, "set acks=1; send one; send two gone", false),
-        (two_keys, "set unclean; send one; send two gone", false),
-        (two_keys, "set unclean; send two; send two gone", false),
-        (LINES, "kill; start; fetch 0 2; commit 2; lose-offsets; fetch 0 2; rows a|4 b|2", true),
-        (LINES, "set unclean-input; rows a|1 b|1", true),
-        (LINES, "commit 2; lose-offsets; kill; start; fetch 0 2; rows a|4 b|2", true),
-        (LINES, "lose-offsets; kill; start; fetch 0 2; rows a|4 b|2", false),
+    let named = "'to': { 'command': ['rows'] }, 'state': { 'command': ['shop-0', 'shop-1'] }";
+    for (keys, script, expected) in [
+        (VALUES, "set unclean; send one; send two gone", "excused"),
+        (VALUES, "set unclean; send two gone; send one", "wrong"),
+        (VALUES, "set acks=1; send one; send two gone", "wrong"),
+        (two_keys, "set unclean; send one; send two gone", "wrong"),
+        (two_keys, "set unclean; send two; send two gone", "wrong"),
+        (LINES, "kill; start; fetch 0 2; commit 2; lose-offsets; fetch 0 2; rows a|4 b|2", "undecided"),
+        (LINES, "set unclean-input; rows a|1 b|1", "undecided"),
+        (LINES, "commit 2; lose-offsets; kill; start; fetch 0 2; rows a|4 b|2", "undecided"),
+        (LINES, "lose-offsets; kill; start; fetch 0 2; rows a|4 b|2", "wrong"),
+        (named, "set unclean-input; replace-input 1; rows shop-0", "excused"),
+        (named, "set unclean-input; replace-input 1; rows shop-1", "undecided"),
+        (named, "set unclean-input; replace-input 1; rows shop-0 shop-0", "undecided"),
     ] {
-        let findings = play(keys, &format!("fetch 0 2; {script}; commit 2")).judge().findings;
-        let state = findings.iter().find(|it| it.violation.checker == crate::Checker::DifferentState);
-        assert_eq!(state.map(|it| it.exemption.is_some()), Some(is_excused), "{script}");
+        let verdict = play(keys, &format!("fetch 0 2; {script}; commit 2")).judge();
+        let state = verdict.findings.iter().find(|it| it.violation.checker == crate::Checker::DifferentState);
+        let found = match (state.map(|it| it.exemption.is_some()), verdict.uncompared_states.len()) {
+            (Some(true), 0) => "excused",
+            (Some(false), 0) => "wrong",
+            (None, 1) => "undecided",
+            other => panic!("{script}: {other:?}"),
+        };
+        assert_eq!(found, expected, "{script}");
     }
 }
 
