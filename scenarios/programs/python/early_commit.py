@@ -10,8 +10,6 @@ import os
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
-# librdkafka can deadlock when it bootstraps again (its issue 5476).
-KAFKA["metadata.recovery.strategy"] = "none"
 # If Metadata fails before its first join, librdkafka waits for this refresh, by default five minutes.
 KAFKA["topic.metadata.refresh.interval.ms"] = "10000"
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest"})

@@ -12,8 +12,6 @@ import time
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 
 KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
-# librdkafka can deadlock when it bootstraps again (its issue 5476).
-KAFKA["metadata.recovery.strategy"] = "none"
 # If Metadata fails before its first join, librdkafka waits for this refresh, by default five minutes.
 KAFKA["topic.metadata.refresh.interval.ms"] = "10000"
 consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})

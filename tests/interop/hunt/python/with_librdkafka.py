@@ -1,10 +1,12 @@
 """Copies orders to invoices with confluent-kafka: `plain` at least once, `txn` exactly once."""
 
+import os
 from collections.abc import Callable
 
 import service
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
+RECOVERY = os.environ.get("METADATA_RECOVERY_STRATEGY", "rebootstrap")
 # The errors of a commit whose partitions are being reassigned.
 REBALANCE = {
     KafkaError.REBALANCE_IN_PROGRESS,
@@ -16,7 +18,7 @@ REBALANCE = {
 
 
 def main() -> None:
-    brokers = {"bootstrap.servers": service.BROKERS}
+    brokers = {"bootstrap.servers": service.BROKERS, "metadata.recovery.strategy": RECOVERY}
     if service.TRANSACTIONAL:
         producer = Producer({**brokers, "transactional.id": service.TRANSACTIONAL_ID})
         retry(producer.init_transactions)

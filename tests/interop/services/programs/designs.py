@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer
 
 DESIGN = sys.argv[1]
 IS_REPAIRED = "--repaired" in sys.argv
-KAFKA = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "metadata.recovery.strategy": "none"}
+KAFKA = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 GROUP = {"group.id": "mailer", "auto.offset.reset": "earliest", "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
 
 has_weak_acks = DESIGN == "acks" and not IS_REPAIRED
