@@ -1,4 +1,4 @@
-//! The table of faults. Chaos draws from its rows, and a search combines them.
+//! The table of faults. Chaos draws from its rows, a search combines them, and the gate of a service tries each once.
 
 /// A row of the table. The order is that of a search: everyday faults come first, so that a counter-example has those
 /// if it can. [`FaultKind::description`] says what each does.
@@ -79,6 +79,9 @@ pub struct FaultRow {
     pub in_chaos: Use,
     pub in_sweep: Use,
     pub in_audit: Use,
+    /// `highwater test` aims the kind at brokers and at the controller: by default in its gate, and on request in its
+    /// search. It never destroys what the cluster has committed, and it aims its faults of clients at single requests.
+    pub in_test: Use,
 }
 
 impl FaultKind {
@@ -144,7 +147,12 @@ impl FaultKind {
             Self::BitFlip | Self::LostSync | Self::NodeRequestDrop => (Nodes, OnRequest, Never, Never),
             Self::RequestError | Self::RequestDelay | Self::RequestKill => (Clients, OnRequest, Never, Never),
         };
-        FaultRow { targets, in_chaos, in_sweep, in_audit }
+        let in_test = match self {
+            Self::Kill | Self::Stop | Self::Cut => ByDefault,
+            Self::PowerOff | Self::Pause => OnRequest,
+            _ => Never,
+        };
+        FaultRow { targets, in_chaos, in_sweep, in_audit, in_test }
     }
 
     /// Describes the kind for the reference.

@@ -116,6 +116,7 @@ impl ServiceFault {
         use ServiceFaultKind::*;
         match (self.kind, &self.target) {
             (LongOutage, Target::Writes(_)) => &[KillInOutage, RejectedWrite, Disconnect],
+            (BrokerOutage | ControllerOutage, _) => &[BrokerKill, LeaderChange, LeaderLoss],
             (Rebalance, Target::Writes(_)) => &[KillInOutage],
             (SlowRetry, _) if self.outcome == Outcome::PartitionUnavailable => &[KillInOutage],
             (Rebalance, Target::Calls(_)) => &[StubError],
@@ -154,9 +155,7 @@ impl ServiceFault {
 
     fn event(&self) -> String {
         let mut target = self.target.describe();
-        if self.target.is_request()
-            && matches!(self.outcome, Outcome::Crash | Outcome::Restart | Outcome::UnknownHost)
-        {
+        if self.target.is_request() && self.outcome.hits_receiving_broker() {
             target = format!("the broker that gets {target}");
         }
 

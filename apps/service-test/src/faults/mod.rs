@@ -106,10 +106,14 @@ pub enum ServiceFaultKind {
     DbError,
     /// The input is written in transactions, so its offsets have gaps
     OffsetGaps,
-    /// The input has a message without a value; fails only if you name it
+    /// The input has a message without a value; only on request
     Tombstone,
-    /// A second instance joins and leaves; fails only if you name it
+    /// A second instance runs beside the first for a while, as in a deployment
     SecondInstance,
+    /// A broker is cut off from the other nodes; in a search, it also loses power or is paused
+    BrokerOutage,
+    /// The controller is killed, restarted or cut off; in a search, it also loses power or is paused
+    ControllerOutage,
     /// Search: the program is killed just before or after a write to a file or to its output
     KillAtWrite,
     /// Search: the program is killed just before or after a request
@@ -170,8 +174,13 @@ impl ServiceFaultKind {
                 | Pause
                 | PauseAtRequest
         );
-        // A commit can be rejected while partitions move.
-        !(is_rejection || is_in_doubt || is_long || self == SecondInstance)
+        // A commit can be rejected while partitions move, and a controller that returns may fence all brokers at once.
+        !(is_rejection || is_in_doubt || is_long || matches!(self, SecondInstance | ControllerOutage))
+    }
+
+    /// Returns true if the kind shares no run with others, because it adds a client or an instance to the whole run.
+    pub fn runs_apart(self) -> bool {
+        matches!(self, ServiceFaultKind::SecondInstance | ServiceFaultKind::Tombstone)
     }
 
     /// Returns true if the program is killed, after which its group waits until its session has timed out.
@@ -186,7 +195,14 @@ impl ServiceFaultKind {
         use ServiceFaultKind::*;
         matches!(
             self,
-            LeaderLoss | BrokerKill | RollingRestart | LeaderChange | BrokerKillAtRequest | BrokerDown
+            LeaderLoss
+                | BrokerKill
+                | RollingRestart
+                | LeaderChange
+                | BrokerOutage
+                | ControllerOutage
+                | BrokerKillAtRequest
+                | BrokerDown
         )
     }
 

@@ -65,12 +65,18 @@ pub enum Outcome {
     Restart,
     Down,
     Frozen,
+    PowerLoss,
+    /// The program cannot reach it.
     Unreachable,
+    /// The other nodes cannot reach it.
+    Isolated,
     UnknownHost,
 
     // Circumstances that are normal in production.
     LateJoin,
     SecondInstance,
+    /// A second instance joins, and the first one leaves.
+    Replacement,
     Backlog,
     AbortedTransactions,
     OffsetGaps,
@@ -94,6 +100,12 @@ impl Outcome {
             Error(code) => RETRIABLE.contains(&code),
             _ => self.status().is_some() || self.sqlstate().is_some(),
         }
+    }
+
+    /// Returns true if a fault at a request hits the broker that gets it, and leaves the request alone.
+    pub fn hits_receiving_broker(self) -> bool {
+        use Outcome::*;
+        matches!(self, Crash | Restart | Frozen | PowerLoss | Isolated | UnknownHost)
     }
 
     pub fn kills_broker(self) -> bool {
@@ -179,10 +191,13 @@ impl Outcome {
             Restart => format!("{target} is restarted"),
             Down => format!("{target} is down"),
             Frozen => format!("{target} is paused"),
+            PowerLoss => format!("{target} loses power"),
+            Isolated => format!("{target} is cut off from the other nodes"),
             Unreachable => format!("{target} is unreachable"),
             UnknownHost => format!("the name of {target} does not resolve"),
             LateJoin => format!("an instance of {target} joins late"),
             SecondInstance => format!("a second instance of {target} joins and leaves"),
+            Replacement => format!("a second instance of {target} replaces the first"),
             Backlog => format!("{target} has a backlog"),
             AbortedTransactions => format!("{target} has aborted transactions"),
             OffsetGaps => format!("{target} has gaps in its offsets"),

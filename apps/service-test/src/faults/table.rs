@@ -1,4 +1,6 @@
-//! The table of all faults. Each row has a class of targets, an outcome, and the name that selects it.
+//! The faults of a test. Each row has a class of targets, an outcome, and the name that selects it.
+//!
+//! The faults of nodes come from Highwater's [table of faults](FaultKind). The others need a program to aim at.
 //!
 //! The gate applies its rows to each target that the service uses. The search goes through all rows.
 //!
@@ -8,6 +10,9 @@
 //! - No fault destroys what the cluster or a database has committed, and the program can get past each one.
 //! - Errors are those that a server can return at any time, and never blame a record.
 
+use std::sync::LazyLock;
+
+use scenario::fault::{FaultKind, Use};
 use wire::ErrorCode;
 use world::intercept::Api;
 
@@ -52,6 +57,7 @@ pub enum Class {
     AnyBroker,
     Leaders,
     Brokers,
+    Controller,
 
     // The points that the search finds.
     LocalPoints,
@@ -89,9 +95,13 @@ pub struct Row {
     pub only: Option<Only>,
 }
 
-/// Saved failures refer to rows, and the oldest ones by position. So add a row after those of its name, and remove none.
+/// Saved failures refer to rows, and the oldest ones by their position among those of a name.
+pub static TABLE: LazyLock<Vec<Row>> = LazyLock::new(|| {
+    SERVICE_ROWS.iter().copied().chain(FaultKind::ALL.iter().copied().flat_map(node_rows)).collect()
+});
+
 #[rustfmt::skip]
-pub const TABLE: &[Row] = &[
+const SERVICE_ROWS: &[Row] = &[
     // Topics. A program can commit past a held result only if it has later inputs at hand, as in a batch.
     row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(SHORT).then(Ending::Kill).search_only(),
     row(Kind::KillInOutage, Writes, PartitionUnavailable).in_batch().lasts(UntilCommitted).then(Ending::Kill),
@@ -170,13 +180,11 @@ pub const TABLE: &[Row] = &[
     row(Kind::LongOutage, Dependencies, Unreachable).lasts(UntilGivenUp).search_only(),
     row(Kind::LongOutage, SqlWrites, Deadlock).lasts(UntilGivenUp).search_only(),
 
-    // Brokers. The gate takes the one that has the program's traffic.
+    // Brokers, besides the `node_rows`.
     row(Kind::Disconnect, Brokers, Unreachable).lasts(PAST_TIMEOUTS),
     row(Kind::RollingRestart, Brokers, Restart),
     row(Kind::BrokerKill, AnyBroker, Crash).lasts(SHORT).search_only(),
-    row(Kind::BrokerKill, Traffic, Crash).lasts(SHORT),
     row(Kind::LeaderChange, Leaders, Restart).lasts(A_MOMENT).search_only(),
-    row(Kind::LeaderChange, Traffic, Restart).lasts(A_MOMENT),
     row(Kind::UnknownHost, AnyBroker, UnknownHost).lasts(SHORT).search_only(),
     row(Kind::UnknownHost, Traffic, UnknownHost).lasts(SHORT),
 
@@ -185,6 +193,7 @@ pub const TABLE: &[Row] = &[
     row(Kind::Pause, Work, Pause),
     row(Kind::Pause, Offsets, Pause).search_only(),
     row(Kind::SecondInstance, Program, SecondInstance),
+    row(Kind::SecondInstance, Program, Replacement).search_only(),
     row(Kind::IdleInput, InputWrites, Held).lasts(BetweenMs(2000, MAX_IDLE_SECONDS * 1000)),
     row(Kind::Backlog, Input, Backlog),
     row(Kind::Backlog, Input, Backlog).lasts(LASTING_BACKLOG).search_only(),
@@ -213,6 +222,25 @@ pub const TABLE: &[Row] = &[
     row(Kind::RequestError, Points(Api::SqlWrite), Deadlock),
     row(Kind::RequestError, Points(Api::SqlWrite), SerializationFailure),
 ];
+
+/// Aims a kind of fault at the broker that has the program's traffic, and at the controller.
+fn node_rows(kind: FaultKind) -> Vec<Row> {
+    let in_gate = match kind.row().in_test {
+        Use::Never => return Vec::new(),
+        Use::OnRequest => InGate::None,
+        Use::ByDefault => InGate::Each,
+    };
+    let (name_for_broker, outcome, extent) = match kind {
+        FaultKind::Kill => (Kind::BrokerKill, Crash, SHORT),
+        FaultKind::Stop => (Kind::LeaderChange, Restart, A_MOMENT),
+        FaultKind::Cut => (Kind::BrokerOutage, Isolated, SHORT),
+        FaultKind::PowerOff => (Kind::BrokerOutage, PowerLoss, SHORT),
+        FaultKind::Pause => (Kind::BrokerOutage, Frozen, SHORT),
+        _ => unreachable!("a test has no outcome for {kind:?}"),
+    };
+    let rows = [row(name_for_broker, Traffic, outcome), row(Kind::ControllerOutage, Controller, outcome)];
+    rows.map(|row| Row { extent, in_gate, ..row }).into()
+}
 
 pub fn rows_of(kind: Kind) -> impl Iterator<Item = &'static Row> {
     TABLE.iter().filter(move |row| row.kind == kind)
@@ -299,6 +327,7 @@ impl Class {
             Target::AnyBroker => &[AnyBroker],
             Target::Leader(_) => &[Leaders],
             Target::Brokers => &[Brokers],
+            Target::Controller => &[Controller],
             Target::Point(point) => return rows_at(point.api).any(|row| row.class == self),
         };
         classes.contains(&self)

@@ -43,6 +43,7 @@ pub enum Target {
     /// The leader of a topic's first partition.
     Leader(String),
     Brokers,
+    Controller,
 }
 
 /// The connections to a dependency.
@@ -73,7 +74,7 @@ impl Target {
             TcpWrites(_) => vec![Api::TcpWrite],
             Calls(_) | Served => vec![Api::HttpRequest],
             Point(point) => vec![point.api],
-            Program | Input | Dependency(_) | AnyBroker | Leader(_) | Brokers => Vec::new(),
+            Program | Input | Dependency(_) | AnyBroker | Leader(_) | Brokers | Controller => Vec::new(),
         }
     }
 
@@ -143,6 +144,7 @@ impl Target {
             Target::Program => "the program",
             Target::AnyBroker => "a broker",
             Target::Brokers => "each broker",
+            Target::Controller => "the controller",
         };
 
         let mut text = noun.to_owned();

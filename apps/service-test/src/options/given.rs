@@ -21,6 +21,7 @@ pub struct GivenOptions {
     pub guarantee: Option<String>,
     pub ordered: bool,
     pub only: Option<String>,
+    pub invalid: Option<String>,
     pub ignore_field: Vec<String>,
     pub instances: u32,
     pub rate: Option<f64>,
@@ -29,6 +30,7 @@ pub struct GivenOptions {
     pub no_jvm_defaults: bool,
     pub liveness: Option<String>,
     pub faults: Vec<ServiceFaultKind>,
+    pub also: Vec<ServiceFaultKind>,
     pub skip: Vec<ServiceFaultKind>,
     pub skip_at: Vec<Exclusion>,
     pub fail_on_crash: bool,
@@ -37,8 +39,6 @@ pub struct GivenOptions {
     pub cpu_limit: f64,
     pub live: bool,
     pub command: Vec<String>,
-    /// True with `--print`, which makes no run without faults.
-    pub only_prints: bool,
 
     pub value: Vec<String>,
     pub values: Vec<String>,

@@ -48,8 +48,6 @@ pub struct Options {
     pub from: Vec<Source>,
     /// The places of results that the user has named.
     pub to: Vec<Sink>,
-    /// True without `--to`: the reference then adds all topics that have results.
-    pub finds_places: bool,
     pub dead_letters: Vec<String>,
     /// The topics of `--topic`.
     pub other_topics: Vec<String>,
@@ -64,6 +62,8 @@ pub struct Options {
     pub same_state: bool,
     pub ordered: bool,
     pub only: Option<String>,
+    /// The pattern of the inputs that may become dead letters without faults.
+    pub invalid: Option<String>,
     pub ignored_fields: Vec<String>,
     pub fails_on_crash: bool,
     pub fails_on_loss: bool,
@@ -72,6 +72,8 @@ pub struct Options {
 
     /// The kinds of `--faults`. If there are none, all that apply are injected.
     pub chosen: Vec<ServiceFaultKind>,
+    /// The kinds of `--also`.
+    pub added: Vec<ServiceFaultKind>,
     pub skipped: Vec<ServiceFaultKind>,
     pub exclusions: Vec<Exclusion>,
     pub is_live: bool,
@@ -94,8 +96,15 @@ pub enum OptionsError {
     Part(Box<dyn Error>),
     #[error("{0} has no meaning without topics\n  = help: name the program's input with --from TOPIC")]
     NoTopics(&'static str),
-    #[error("--faults {}: this kind of fault needs {option}", kind.name())]
-    FaultNeeds { kind: ServiceFaultKind, option: &'static str },
+    #[error(
+        "the test does not know where the program's results are\n  = help: name a topic with --to TOPIC, rows with \
+         --results COMMAND, calls to a stub with --to http://HOST:PORT, or printed lines with --to stdout"
+    )]
+    NoSink,
+    #[error("{flag} {}: this kind of fault needs {option}", kind.name())]
+    FaultNeeds { flag: &'static str, kind: ServiceFaultKind, option: &'static str },
+    #[error("--also adds {}, and --skip leaves it out\n  = help: remove it from one of them", .0.name())]
+    AddedAndSkipped(ServiceFaultKind),
     #[error("--skip leaves no kind of fault\n  = help: `highwater test --help` lists them")]
     NoFaults,
     #[error(
@@ -141,7 +150,6 @@ impl Options {
             instances: args.instances,
             from: Vec::new(),
             to: Vec::new(),
-            finds_places: args.to.is_empty(),
             dead_letters: without_repeats(args.dead_letters.iter().cloned()),
             other_topics: args.topic.clone(),
             partitions: args.partitions.unwrap_or(DEFAULT_PARTITIONS),
@@ -152,11 +160,13 @@ impl Options {
             same_state: args.same_state,
             ordered: args.ordered,
             only: args.only.clone(),
+            invalid: args.invalid.clone(),
             ignored_fields: args.ignore_field.clone(),
             fails_on_crash: args.fail_on_crash,
             fails_on_loss: args.fail_on_loss,
             within: args.within,
             chosen: args.faults.clone(),
+            added: args.also.clone(),
             skipped: args.skip.clone(),
             exclusions: args.skip_at.clone(),
             is_live: args.live,
@@ -183,6 +193,9 @@ impl Options {
         let has_state = |sink: &Sink| matches!(sink, Sink::Topic(_) | Sink::Command(_));
         if self.same_state && (self.to.is_empty() || !self.to.iter().all(has_state)) {
             return Err(OptionsError::NoState);
+        }
+        if self.has_input() && self.to.is_empty() {
+            return Err(OptionsError::NoSink);
         }
         Ok(())
     }

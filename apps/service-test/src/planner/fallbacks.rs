@@ -47,7 +47,7 @@ impl Fallbacks {
     pub fn observe(&mut self, setup: &Setup, run: &RunTrace, starts: &[f64]) {
         for (episode, outcome) in run.trial.episodes.iter().zip(&run.outcomes) {
             let [fault] = &episode.faults[..] else { continue };
-            if outcome.fired != [true] || setup.is_advisory(fault.kind) || self.usual.is_empty() {
+            if outcome.fired != [true] || fault.kind.runs_apart() || self.usual.is_empty() {
                 continue;
             }
 

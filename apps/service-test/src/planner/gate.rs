@@ -18,6 +18,7 @@ use super::trace::{EpisodeOutcome, RunTrace, Trial};
 use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::{Ending, Extent, ServiceFault};
+use crate::faults::outcome::Outcome;
 use crate::faults::table::{InGate, LASTING_BACKLOG, Row, rows_of};
 use crate::faults::target::Target;
 use crate::setup::Setup;
@@ -53,8 +54,8 @@ enum Family {
     NotRetriable,
     /// These take minutes, so no restart after another fault should put them in doubt.
     UntilGivenUp,
-    /// A service may fail under these by design.
-    Advisory,
+    /// See [`ServiceFaultKind::runs_apart`].
+    Apart,
 }
 
 /// The order of faults in a run: the more likely a restart, the earlier.
@@ -66,10 +67,10 @@ enum Rank {
     Other,
 }
 
-fn family(setup: &Setup, check: &Episode) -> Family {
+fn family(check: &Episode) -> Family {
     use ServiceFaultKind::*;
     match check.faults[0].kind {
-        kind if setup.runs_apart(kind) => Family::Advisory,
+        kind if kind.runs_apart() => Family::Apart,
         _ if check.faults.iter().any(|fault| fault.extent == Extent::UntilGivenUp) => Family::UntilGivenUp,
         _ if !check.is_retriable() => Family::NotRetriable,
         LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | OffsetGaps | LateDbCommit => {
@@ -155,6 +156,10 @@ pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> 
     if fault.kind == ServiceFaultKind::Backlog && has_struggled {
         fault.extent = LASTING_BACKLOG;
     }
+    // An instance may exit for as long as another one has its lock. It must work once that one is gone.
+    if fault.outcome == Outcome::SecondInstance && !run.crashes.is_empty() {
+        fault.outcome = Outcome::Replacement;
+    }
     (next != *check).then_some(next)
 }
 
@@ -196,11 +201,11 @@ pub fn group(setup: &Setup, checks: &[Episode]) -> Vec<Vec<Episode>> {
     }
 
     let mut sorted = checks.to_vec();
-    sorted.sort_by_key(|check| (family(setup, check), rank(check)));
+    sorted.sort_by_key(|check| (family(check), rank(check)));
     let mut runs = Vec::new();
-    for members in sorted.chunk_by(|one, next| family(setup, one) == family(setup, next)) {
-        let most = match family(setup, &members[0]) {
-            Family::Advisory => 1,
+    for members in sorted.chunk_by(|one, next| family(one) == family(next)) {
+        let most = match family(&members[0]) {
+            Family::Apart => 1,
             _ if setup.options.jvm.is_used => MAX_CHECKS_PER_JVM_RUN,
             Family::UntilGivenUp => 1,
             _ => MAX_CHECKS_PER_RUN,
@@ -219,8 +224,8 @@ pub fn alone(checks: &[Episode]) -> Vec<Vec<Episode>> {
 
 /// Returns the plan of the run with these checks.
 pub fn trial(setup: &Setup, checks: &[Episode]) -> Trial {
-    let has = |wanted: Family| checks.iter().any(|check| family(setup, check) == wanted);
-    let is_slow = has(Family::Advisory) || checks.len() > 1 && !has(Family::Busy);
+    let has = |wanted: Family| checks.iter().any(|check| family(check) == wanted);
+    let is_slow = has(Family::Apart) || checks.len() > 1 && !has(Family::Busy);
     Trial {
         episodes: checks.to_vec(),
         setting: if is_slow { Setting::with_few_inputs(setup) } else { Setting::default() },
@@ -285,6 +290,19 @@ mod tests {
                 let text = setup.with_setting(setting).document(&episodes).to_string();
                 scenario::parse(Path::new("t.json"), text)
                     .unwrap_or_else(|error| panic!("{options}: {error}"));
+            }
+        }
+    }
+
+    #[test]
+    fn the_gate_aims_the_faults_of_nodes_at_a_broker_and_at_the_controller() {
+        let details = Vec::from_iter(checks(&setup(OPTIONS[1]).unwrap()).iter().map(Episode::details));
+        for node in ["the broker that gets a write to b", "the controller"] {
+            for event in ["is killed", "is restarted", "is cut off from the other nodes"] {
+                assert!(
+                    details.iter().any(|it| it.starts_with(&format!("{node} {event}"))),
+                    "{node} {event}"
+                );
             }
         }
     }

@@ -162,10 +162,6 @@ impl Planner {
                 .filter(|found| !found.is_empty())
                 .unwrap_or_else(|| self.setup.named_episodes(seed))
         };
-        // A program can fail in a drawn setting even without faults, and an advisory is not shrunk to find that out.
-        if episodes.iter().flat_map(Episode::kinds).any(|kind| self.setup.is_advisory(kind)) {
-            return Trial { episodes, setting: Setting::default() };
-        }
         Trial { setting: Setting::draw(&self.setup, &episodes, &mut rng), episodes }
     }
 

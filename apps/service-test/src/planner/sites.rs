@@ -205,7 +205,7 @@ fn points(setup: &Setup, run: &RunTrace) -> Vec<(Point, CensusEntry)> {
 
 /// The only topic of a program needs no name.
 fn has_points_by_topic(setup: &Setup, calls: &CensusEntry) -> bool {
-    let results = &setup.observed.written_topics;
-    let is_other = |topic: &String| setup.options.has_input() && !results.contains(topic);
-    calls.api == Api::Kafka(ApiKey::Produce) && (results.len() > 1 || calls.subjects.keys().any(is_other))
+    let is_other = |topic: &String| setup.options.has_input() && !setup.is_result_topic(topic);
+    calls.api == Api::Kafka(ApiKey::Produce)
+        && (setup.result_topics().count() > 1 || calls.subjects.keys().any(is_other))
 }

@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use account::{InputOutcome, Outcomes, PlaceRole, ResultContent};
-use scenario::format::ids::words_of;
 
 use super::rules::{self, Cycle, Placeholders, ValueRule};
 use crate::options::names::STDOUT;
@@ -16,11 +15,6 @@ use crate::setup::model::{Counts, Model, is_less};
 use crate::setup::observed::Expected;
 use crate::setup::usual::{ByInput, ResultField, Route, Usual, entry};
 
-/// The words in the names of fields that describe how an input was processed. Such a field can be the same in all runs
-/// without faults, as a number of attempts is.
-const CIRCUMSTANCES: &str = "attempt attempts batch consumer dup duplicate duration elapsed epoch failures generation \
-    host hostname incarnation instance lag latency member millis ms node offset partition pid pod process recovered \
-    redelivered redeliveries redelivery replay replayed restarts retried retries retry thread took tries try uptime worker";
 /// The last inputs of a run that show whether the program has recovered. There are as many keys.
 const RECENT_INPUTS: usize = 12;
 /// With fewer different numbers, a field is more likely a code than a counter.
@@ -91,7 +85,7 @@ pub struct Comparison {
     varying: BTreeSet<ResultField>,
     /// True if an input has taken different routes in two runs without faults.
     pub routes_vary: bool,
-    /// True if the survey lacks results that the first run has, so that it cannot say which inputs are filtered.
+    /// True if the survey lacks results that the first run has, so that it cannot say how many an input needs.
     pub survey_lacks_results: bool,
 }
 
@@ -191,10 +185,8 @@ impl Comparison {
     }
 
     fn candidates(&self, setup: &Setup) -> Vec<ResultField> {
-        let is_circumstance = |word: &String| CIRCUMSTANCES.split_whitespace().any(|known| known == word);
         let is_wanted = |field: &ResultField| {
             !setup.options.ignored_fields.iter().any(|ignored| is_within(&field.name, ignored))
-                && !words_of(&field.name).iter().any(is_circumstance)
         };
         // A name that only one input has is itself data, such as an id.
         let common = self.all_fields().into_iter().filter(|(_, inputs)| *inputs > 1);
@@ -439,8 +431,8 @@ mod tests {
     fn doubt(usual: impl Fn(u32) -> Result, run: impl Fn(u32) -> Result) -> Option<(Aspect, u32, bool)> {
         let mut setup = setup("--from a --to b").unwrap();
         let first = outcomes(100, usual);
-        let sample = model::sample(&first, "a", &setup.places(), true);
-        let models: Arc<[Model]> = [Model::new(&sample, &sample, &[])].into();
+        let sample = model::sample(&first, "a", &setup.places());
+        let models: Arc<[Model]> = [Model::new(&sample, &sample)].into();
         let mut comparison = Comparison::default();
         comparison.set_first(&setup, &first);
         setup.observed.expected = Expected::Results(models.clone());
@@ -463,14 +455,6 @@ mod tests {
         assert_eq!(doubt(billed, free), Some((field("total"), 700, true)));
         let squared = |number| ("b", format!("area={}", number * number));
         assert_eq!(doubt(squared, squared), Some((field("area"), 100, false)));
-    }
-
-    #[test]
-    fn a_loss_among_later_filtered_inputs_is_noticed() {
-        let filter = |number| (if number % 12 == 0 { "" } else { "b" }, String::new());
-        assert_eq!(doubt(filter, filter), None);
-        let lossy = |number| if number == 701 { ("", String::new()) } else { filter(number) };
-        assert_eq!(doubt(filter, lossy), Some((Aspect::Counts, 701, true)));
     }
 
     #[test]
@@ -502,6 +486,9 @@ mod tests {
         let mut comparison = Comparison::default();
         comparison.set_first(&setup, &run(0));
         comparison.set_survey(&setup, &run(23));
-        assert_eq!(Vec::from_iter(comparison.fields().map(|field| &field.name)), ["metal", "price"]);
+        assert_eq!(
+            Vec::from_iter(comparison.fields().map(|field| &field.name)),
+            ["metal", "price", "retryCount"]
+        );
     }
 }

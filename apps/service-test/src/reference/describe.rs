@@ -7,8 +7,8 @@ use account::{FinalState, InputOutcome, PlaceRole};
 use checkers::ProgramDiagnosis;
 use serde_json::{Value, json};
 
-use super::{INTERNAL_SUFFIXES, InputSet, Reference};
-use crate::options::part::Sink;
+use super::contract::is_internal;
+use super::{InputSet, Reference};
 use crate::runs::Run;
 use crate::setup::Setup;
 use crate::setup::model::{Fate, Model};
@@ -88,29 +88,11 @@ impl Reference {
     pub fn limits(&self) -> Vec<String> {
         let mut limits = self.comparison_limits();
         limits.extend(crate::script::share::note(&self.setup));
-        if self.setup.assumes_stdout() {
-            limits.push(
-                "Any printed line that names an input was taken for its result, even a log line. Say where the \
-                 results are with --to TOPIC or --results COMMAND, or confirm this with --to stdout."
-                    .to_owned(),
-            );
-        }
-        if self.models.iter().any(|model| model.fates.contains_key(&Fate::Skipped)) {
-            limits.push(
-                "Inputs that had no result in two runs without faults count as filtered. If they need one, say \
-                 which do with --only REGEX (--only . for all)."
-                    .to_owned(),
-            );
-            let name = &self.setup.options.name;
-            limits.extend(
-                self.errors.first().map(|line| format!("Without faults, {name} printed:\n  | {line}")),
-            );
-        }
         if self.count_varies() {
             let text = "The number of an input's results varies without faults, so the loss of some of them may not show.";
             limits.push(text.to_owned());
         }
-        if !self.setup.options.same_state && !self.setup.assumes_stdout() {
+        if !self.setup.options.same_state {
             limits.extend(self.fan_out_places().iter().map(|place| self.fan_out_limit(place)));
         }
         let sent = self.outcomes.inputs.last().map_or(0, |last| last.number as usize + 1);
@@ -127,17 +109,8 @@ impl Reference {
             limits.push("Fewer inputs gave the same state, so the loss of an input may not show.".to_owned());
         }
         let places = self.setup.places();
-        for place in
-            places.iter().filter(|place| !self.setup.options.same_state && self.inputs_in(place) == 0)
-        {
-            let place = self.setup.label(place);
-            limits.push(format!(
-                "Nothing in {place} names an input without faults, so no result is required there."
-            ));
-        }
         let others = self.outcomes.places.iter().filter(|(topic, role)| {
-            let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix));
-            **role == PlaceRole::Other && !places.contains(topic) && !is_internal
+            **role == PlaceRole::Other && !places.contains(topic) && !is_internal(topic)
         });
         let others: Vec<&String> = others.map(|(topic, _)| topic).collect();
         if !others.is_empty() {
@@ -169,8 +142,7 @@ impl Reference {
                 let (key, value) = match fate {
                     Fate::Results(counts) => ("results", json!(counts)),
                     Fate::DeadLetter(topic) => ("dead_letter", json!(topic)),
-                    Fate::Skipped => ("filtered", json!(true)),
-                    Fate::Unfinished | Fate::Unfetched => ("results", json!({})),
+                    Fate::NoResult => ("results", json!({})),
                 };
                 json!({ "from": source, "inputs": inputs, key: value })
             }));
@@ -180,33 +152,6 @@ impl Reference {
 
     pub fn count_varies(&self) -> bool {
         self.models.iter().any(|model| model.count_varies)
-    }
-
-    /// Returns the problem if a command or a stub has no results. An unused topic may be a route for other inputs.
-    pub(super) fn unused_endpoint(&self) -> Option<String> {
-        let mut places = self
-            .setup
-            .places()
-            .into_iter()
-            .zip(&self.setup.observed.to)
-            .filter(|_| !self.setup.options.same_state);
-        let (place, _) = places.find(|(place, sink)| {
-            matches!(sink, Sink::Command(_) | Sink::Requests(_)) && self.inputs_in(place) == 0
-        })?;
-        Some(format!(
-            "nothing in {} names an input, so a loss there would not show. Correct or remove that option, or say with \
-             --result-id how a result names its input",
-            self.setup.label(&place)
-        ))
-    }
-
-    pub(super) fn advice_on_skipped(&self) -> Option<String> {
-        let input = self.models.iter().find_map(|model| model.sometimes_skipped.as_ref())?;
-        Some(format!(
-            "{input} had a result in one run without faults and none in another, so it is not filtered by its \
-             content. If that is intended, test an aggregate with --same-state, or select the inputs that need a \
-             result with --only."
-        ))
     }
 }
 
@@ -219,8 +164,7 @@ fn fates(setup: &Setup, source: &str, model: &Model) -> String {
             places.collect::<Vec<_>>().join(" and ")
         }
         Fate::DeadLetter(topic) => format!("a dead letter in {topic}"),
-        Fate::Skipped => "no result (filtered)".to_owned(),
-        Fate::Unfinished | Fate::Unfetched => "no result".to_owned(),
+        Fate::NoResult => "no result".to_owned(),
     };
     let all = counted(model.fates.values().sum(), "input");
     let mut fates: Vec<(&Fate, &u64)> = model.fates.iter().collect();
@@ -257,29 +201,6 @@ pub fn advice_on_field(run: &Run) -> Option<String> {
          {quote}{}{quote}.",
         sanitize_line(name)
     ))
-}
-
-/// Returns the problem if all inputs of a source that have any outcome are dead letters.
-pub fn only_dead_letters(run: &Run) -> Option<String> {
-    let outcomes = run.outcomes();
-    let has_role = |place: &String, role| outcomes.places.get(place) == Some(&role);
-    let dead_letter = |input: &InputOutcome| {
-        input.results.keys().find(|place| has_role(place, PlaceRole::DeadLetters)).cloned()
-    };
-    let is_pending = |input: &InputOutcome| {
-        let is_retried = input.results.keys().all(|place| has_role(place, PlaceRole::Retries));
-        if input.results.is_empty() { !input.is_fetched } else { is_retried }
-    };
-    run.setup.options.sources().find_map(|source| {
-        let inputs = outcomes.inputs.iter().filter(|input| input.source == source && !is_pending(input));
-        let topics: Vec<String> = inputs.map(dead_letter).collect::<Option<_>>()?;
-        Some(format!(
-            "every input that {} handled from {source} became a dead letter in {}, so there is nothing to test. Give \
-             it input that it accepts with --value, --key and --header",
-            run.setup.options.name,
-            topics.first()?
-        ))
-    })
 }
 
 /// Returns the reason why a run's final state must not be required of other runs.

@@ -1,7 +1,7 @@
-//! The runs without faults, which show where a program's results are and how many each input has.
+//! The runs without faults, which check the user's [`contract`] and may tighten it.
 //!
 //! 1. A short run comes first, and sets the rate and the waits. If each input has one result in time, that is all.
-//! 2. Fan-out, filters and a final state count only if a second run, with the inputs in another order, agrees.
+//! 2. Fan-out and a final state count only if a second run, with the inputs in another order, agrees.
 //! 3. A seed usually has more inputs than the reference. If it fails, the reference is made again with all of its
 //!    inputs. If it passes, its results, their fields and its last routes are compared with the reference afterwards.
 //! 4. If the first run is too short to show a commit or a write, a longer one finds out how long faults must wait.
@@ -10,15 +10,17 @@
 
 mod comparison;
 mod confirm;
+mod contract;
 mod describe;
 mod pacing;
+mod pattern;
 mod rules;
 mod speed;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use account::{Outcomes, PlaceRole, Verdict};
+use account::Outcomes;
 use scenario::secrets::Secrets;
 use wire::ApiKey;
 use world::intercept::Api;
@@ -36,12 +38,10 @@ pub use describe::advice_on_field;
 const INPUT_AFTER_FAULT: f64 = 3.0;
 /// With `--same-state`, the time by which the input outlasts that of the first run, in seconds.
 const STATE_EXTRA_INPUT: f64 = 12.0;
-/// The endings of the internal topics of Kafka Streams.
-const INTERNAL_SUFFIXES: [&str; 2] = ["-changelog", "-repartition"];
 
 /// What the runs without faults have shown.
 pub struct Reference {
-    /// The options, completed with the places and the expected results.
+    /// The options, completed with the expected results.
     pub setup: Setup,
     seed: u64,
     runs: u64,
@@ -49,8 +49,6 @@ pub struct Reference {
     count: u32,
     has_backlog: bool,
     outcomes: Outcomes,
-    /// The errors that the program has printed.
-    errors: Vec<String>,
     /// One for each source. Empty with `--same-state`.
     models: Arc<[Model]>,
     /// True if more input did not change the final state.
@@ -77,7 +75,6 @@ impl Reference {
             count: 0,
             has_backlog: false,
             outcomes: Outcomes::default(),
-            errors: Vec::new(),
             models: Arc::default(),
             is_state_constant: false,
             comparison: Comparison::default(),
@@ -110,11 +107,6 @@ impl Reference {
             self.is_state_constant = first.outcomes().state == self.outcomes.state;
         } else {
             self.learn_results(executor, first.clone())?;
-            let is_written = |topic: &&String| self.inputs_in(topic) > 0;
-            let written: Vec<String> = self.setup.result_topics().filter(is_written).cloned().collect();
-            if !written.is_empty() {
-                self.setup.observed.written_topics = written;
-            }
         }
         Ok(first)
     }
@@ -173,7 +165,7 @@ impl Reference {
         places
     }
 
-    /// Finds the places of results, and fails if the program does not work.
+    /// Fails if the program does not work, or if the options do not describe it.
     fn first_run(&mut self, executor: &Executor, count: Option<u32>) -> Result<Run, Stop> {
         let observe = |reference: &mut Reference| match count {
             None => reference.paced_run(executor),
@@ -188,104 +180,80 @@ impl Reference {
             run = observe(self)?;
         }
 
-        self.add_places(run.outcomes());
-        if self.setup.observed.to != run.setup.observed.to && run.result.report.verdict != Verdict::Pass {
-            run = observe(self)?;
-        }
         self.outcomes = run.outcomes().clone();
         self.secrets = run.secrets.clone();
-        if let Some(reason) = describe::only_dead_letters(&run) {
+        if let Some(reason) = contract::undeclared_dead_letters(&run) {
             return Err(Stop::failed(run.reject(reason)));
         }
         let run = run.passed()?;
-        self.errors = run.program().map(|program| program.errors.clone()).unwrap_or_default();
-        match self.unused_endpoint() {
+        match contract::unused_sink(&run) {
             Some(reason) => Err(Stop::failed(run.reject(reason))),
             None => Ok(run),
         }
     }
 
-    /// Adds the topics in which the program has results. With `--to`, these are only the topics that take inputs in
-    /// place of the named ones.
-    fn add_places(&mut self, outcomes: &Outcomes) {
-        if self.setup.options.same_state {
-            return;
-        }
-        let places = self.setup.places();
-        let has_result = |results: &model::Counts| places.iter().any(|place| results.contains_key(place));
-        let results = || outcomes.inputs.iter().map(|input| &input.results);
-        for (topic, role) in &outcomes.places {
-            let named = || results().filter(|results| results.contains_key(topic));
-            let is_internal = INTERNAL_SUFFIXES.iter().any(|suffix| topic.ends_with(suffix));
-            let is_candidate = *role == PlaceRole::Other && !is_internal && named().next().is_some();
-            let is_route = || results().any(has_result) && !named().any(has_result);
-            if is_candidate && (self.setup.options.finds_places || is_route()) {
-                self.setup.add_result_topic(topic);
-            }
-        }
-    }
-
     fn learn_results(&mut self, executor: &Executor, first: Run) -> Result<(), Stop> {
-        let samples = self.samples(&first, true);
-        let fates = || samples.iter().flat_map(Sample::values);
-        // Printed lines may be a log, whose number of lines means nothing.
-        let learns = !self.setup.assumes_stdout() && fates().any(|fate| fate.counts().is_some());
+        self.require_results(executor, &first)?;
+
+        let samples = self.samples(&first);
         let mut second = None;
-        if learns && fates().any(Fate::needs_confirmation) {
+        if samples.iter().flat_map(Sample::values).any(Fate::needs_confirmation) {
             // The further inputs push out results that the first run has left in a buffer.
             let count = self.count + self.count / 4 + self.setup.inputs_in(2.0);
-            second = Some(self.observe(executor, Some(count), true)?.passed()?);
+            let run = self.observe(executor, Some(count), true)?.passed()?;
+            self.require_results(executor, &run)?;
+            second = Some(run);
         }
-        let others = match &second {
-            Some(second) => self.samples(second, !first.has_errors()),
-            None => vec![Sample::new(); samples.len()],
-        };
-        let spare: Vec<String> =
-            self.setup.result_topics().filter(|topic| self.inputs_in(topic) == 0).cloned().collect();
-        self.models =
-            samples.iter().zip(&others).map(|(one, other)| Model::new(one, other, &spare)).collect();
-        self.setup.observed.expected =
-            if learns { Expected::Results(self.models.clone()) } else { Expected::OneResult };
+
+        let others =
+            second.as_ref().map_or_else(|| vec![Sample::new(); samples.len()], |run| self.samples(run));
+        self.models = samples.iter().zip(&others).map(|(one, other)| Model::new(one, other)).collect();
+        self.setup.observed.expected = Expected::Results(self.models.clone());
         self.setup.observed.distinct = self.fan_out_places();
         for input in std::iter::once(&first).chain(&second).flat_map(|run| &run.outcomes().inputs) {
             self.setup.observed.distinct.retain(|place| !input.equal_results.contains(place));
         }
+        self.comparison.set_first(&self.setup, first.outcomes());
+        self.state_usual();
 
-        if learns {
-            self.comparison.set_first(&self.setup, first.outcomes());
-            self.state_usual();
-        }
-
-        let may_repeat = self.setup.options.forbids_duplicates() && self.count_varies();
-        for (index, run) in std::iter::once(first).chain(second).enumerate() {
-            if may_repeat || self.models.iter().any(|model| model.has_loss[index]) {
-                self.judge(executor, &run)?;
+        // The results beyond the least number may be repetitions.
+        if self.setup.options.forbids_duplicates() && self.count_varies() {
+            for run in std::iter::once(&first).chain(&second) {
+                self.judge(executor, run, self.setup.observed.expected.clone())?.passed()?;
             }
         }
         Ok(())
     }
 
-    fn samples(&self, run: &Run, may_filter: bool) -> Vec<Sample> {
-        // `--only` says which inputs need a result, and an accepted request always does.
-        let may_filter = may_filter
-            && self.setup.options.only.is_none()
-            && self.setup.options.consumes()
-            && !run.has_errors();
+    fn samples(&self, run: &Run) -> Vec<Sample> {
         let places = self.setup.places();
-        self.setup
-            .options
-            .sources()
-            .map(|source| model::sample(run.outcomes(), source, &places, may_filter))
-            .collect()
+        self.setup.options.sources().map(|source| model::sample(run.outcomes(), source, &places)).collect()
+    }
+
+    /// Fails if an input of a run without faults has no result.
+    fn require_results(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
+        let samples = self.samples(run);
+        if !samples.iter().flat_map(Sample::values).any(|fate| *fate == Fate::NoResult) {
+            return Ok(());
+        }
+
+        // The models allow the several results that other inputs may have.
+        let models = samples.iter().map(|sample| Model::new(sample, &Sample::new())).collect();
+        let mut judged = self.judge(executor, run, Expected::Results(models))?;
+        match contract::undeclared_filter(&judged) {
+            // At most once allows a fault to lose an input, but not the program to drop it by itself.
+            Some(reason) if judged.has_passed() => return Err(Stop::failed(judged.reject(reason))),
+            advice => judged.help = advice,
+        }
+        judged.passed().map(drop)
     }
 
     /// Repeats a run with the expected results, so that the checkers decide on what it lacks and explain it.
-    fn judge(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
-        let setup = self.setup.without_faults(run.setup.reference, run.setup.observed.count);
+    fn judge(&mut self, executor: &Executor, run: &Run, expected: Expected) -> Result<Run, Stop> {
+        let mut setup = self.setup.without_faults(run.setup.reference, run.setup.observed.count);
+        setup.observed.expected = expected;
         self.runs += 1;
-        let mut judged = executor.run_alone(setup, Vec::new(), run.result.report.seed)?;
-        judged.help = self.advice_on_skipped();
-        judged.passed().map(drop)
+        executor.run_alone(setup, Vec::new(), run.seed())
     }
 
     fn learn_state(&mut self, executor: &Executor) -> Result<(), Stop> {
@@ -301,11 +269,6 @@ impl Reference {
         self.setup.observed.expected = Expected::State(Arc::new(state.clone()));
         self.setup.observed.count = Some(self.count);
         Ok(())
-    }
-
-    /// Returns the number of inputs that had a result in a place.
-    fn inputs_in(&self, place: &str) -> usize {
-        self.outcomes.inputs.iter().filter(|input| input.results.contains_key(place)).count()
     }
 }
 

@@ -3,6 +3,7 @@
 use account::{PlaceRole, Verdict};
 use search::sweep::summary::failure_reason;
 
+use crate::faults::ServiceFaultKind;
 use crate::runs::Run;
 use crate::setup::Setup;
 
@@ -31,6 +32,7 @@ pub fn advice(run: &Run) -> Vec<String> {
 
     advice.extend(run.help.clone());
     advice.extend(crate::reference::advice_on_field(run));
+    advice.extend(advice_on_design(run).map(str::to_owned));
     advice.extend(run.setup.options.dependencies.advice(&run.episodes));
     let mut warnings = run.program().into_iter().flat_map(|program| &program.warnings);
     if !run.setup.options.warms_up && warnings.any(|warning| warning.name == "starts-at-latest") {
@@ -66,6 +68,19 @@ pub fn advice(run: &Run) -> Vec<String> {
     advice
 }
 
+/// Returns advice if a run has failed only in a circumstance that the service may never meet.
+fn advice_on_design(run: &Run) -> Option<&'static str> {
+    match Vec::from_iter(run.kinds())[..] {
+        [ServiceFaultKind::SecondInstance] => Some(
+            "If two instances never run at once, not even during a deployment, add --skip second-instance.",
+        ),
+        [ServiceFaultKind::OffsetGaps] if run.setup.options.same_state => {
+            Some("If the state holds offsets, leave them out of it, or add --skip offset-gaps.")
+        }
+        _ => None,
+    }
+}
+
 fn advice_on_speed(run: &Run) -> Option<String> {
     let report = &run.result.report;
     (report.verdict == Verdict::Liveness && report.virtual_seconds >= SLOW_RUN_SECONDS).then(|| {
@@ -78,12 +93,11 @@ fn advice_on_speed(run: &Run) -> Option<String> {
     })
 }
 
-/// Returns true if a program has fetched input, and nothing but perhaps its log shows what became of it.
+/// Returns true if a program has fetched input, and nothing shows what became of it.
 fn may_have_results_elsewhere(run: &Run) -> bool {
     let outcomes = run.outcomes();
-    let is_outcome = |place: &String| match outcomes.places.get(place) {
-        Some(PlaceRole::Results) => !run.setup.assumes_stdout(),
-        role => role == Some(&PlaceRole::DeadLetters),
+    let is_outcome = |place: &String| {
+        matches!(outcomes.places.get(place), Some(PlaceRole::Results | PlaceRole::DeadLetters))
     };
     !run.setup.options.same_state
         && outcomes.inputs.iter().any(|input| input.is_fetched)
@@ -94,11 +108,8 @@ fn may_have_results_elsewhere(run: &Run) -> bool {
 pub fn print_note(setup: &Setup) -> &'static str {
     if setup.options.same_state {
         "note: this scenario accepts any state. A test adds the number of inputs and the state of a run without faults."
-    } else if setup.options.finds_places {
-        "note: a test adds the topics and the numbers of results that a run without faults shows, and may then choose \
-         other faults for this seed. Name the topics with --to."
     } else {
-        "note: this scenario requires one result for each input. A test adds the fan-out, sinks and filters that a run \
+        "note: this scenario requires one result for each input. A test adds the fan-out and the fields that a run \
          without faults shows."
     }
 }

@@ -1,7 +1,6 @@
 //! The sum of a test's runs, whether they were made here or read from the files of shards.
 
 pub mod advice;
-pub mod advisory;
 pub mod record;
 pub mod saved;
 pub mod shared_state;
@@ -14,7 +13,6 @@ use search::sweep::totals::SweepTotals;
 
 use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
-use crate::results::advisory::Advisory;
 use crate::results::record::{AcceptedRun, Basis, Counts, CrashRecord, RUN_WARNING, RunRecord};
 use crate::results::saved::SavedRun;
 
@@ -49,8 +47,6 @@ pub struct Results {
     pub accepted: BTreeMap<usize, (u64, AcceptedRun)>,
     /// The positions of the entries whose faults some run has had.
     pub tried_entries: BTreeSet<usize>,
-    /// The first advisory of each fault and its seed, by the name of the fault.
-    pub advisories: BTreeMap<String, (u64, Advisory)>,
     /// The number of saved failures that the gate has repeated.
     pub saved_failures: u64,
     /// The faults that have missed in every attempt, although the program makes their requests without faults.
@@ -102,9 +98,6 @@ impl Results {
                 self.totals.add(plan, line);
                 self.counts.add(&record.counts);
             }
-        }
-        if let Some(advisory) = record.advisory {
-            self.advisories.entry(advisory.fault.clone()).or_insert((line.seed, advisory));
         }
         self.tried_entries.extend(record.tried_entries);
         self.first_seeds.extend((line.seed <= MAX_NAMED_KINDS).then_some(line.seed));

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use crate::faults::episode::Episode;
 use crate::planner::Planner;
 use crate::reference::Reference;
-use crate::results::advisory::Advisory;
 use crate::results::saved::SavedRun;
 use crate::runs::Run;
 use crate::setup::observed::Expected;
@@ -33,9 +32,6 @@ pub struct RunRecord {
     /// Set if it has failed only with accepted findings.
     #[serde(default)]
     pub accepted: Option<AcceptedRun>,
-    /// Set if it has failed in a way that may be right by design.
-    #[serde(default)]
-    pub advisory: Option<Advisory>,
     /// The positions of the accepted entries whose faults it has had.
     #[serde(default)]
     pub tried_entries: Vec<usize>,
@@ -58,7 +54,6 @@ pub struct Counts {
     pub inputs: u64,
     pub missing: u64,
     pub repeated: u64,
-    pub filtered: u64,
     pub same_states: u64,
     /// The inputs with a dead letter by topic, and those with a result by place.
     pub dead_letters: BTreeMap<String, u64>,
@@ -105,7 +100,6 @@ impl CrashRecord {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Basis {
     pub promise: String,
-    pub assumes_stdout: bool,
     pub count_varies: bool,
     /// The name by which the user knows each place of results.
     pub labels: BTreeMap<String, String>,
@@ -165,7 +159,6 @@ impl RunRecord {
             unfinished: report.reason.clone().filter(|_| run.is_unfinished()),
             saved: None,
             accepted: None,
-            advisory: None,
             tried_entries: Vec::new(),
             basis: None,
         }
@@ -200,7 +193,6 @@ impl Counts {
             inputs: delivery.inputs,
             missing: delivery.missing(),
             repeated: delivery.duplicates,
-            filtered: if run.setup.options.same_state { 0 } else { delivery.without_result },
             same_states: u64::from(delivery.same_state == Some(true)),
             dead_letters: delivery.dead_letters.clone(),
             results: run.setup.places().into_iter().map(with_result).collect(),
@@ -213,7 +205,6 @@ impl Counts {
         add(&mut self.inputs, other.inputs);
         add(&mut self.missing, other.missing);
         add(&mut self.repeated, other.repeated);
-        add(&mut self.filtered, other.filtered);
         add(&mut self.same_states, other.same_states);
         for (sums, counts) in
             [(&mut self.dead_letters, &other.dead_letters), (&mut self.results, &other.results)]
@@ -238,7 +229,6 @@ impl Basis {
         let kinds = setup.observed.kinds.iter().filter(|kind| kinds.contains(kind));
         Basis {
             promise: setup.promise(),
-            assumes_stdout: setup.assumes_stdout(),
             count_varies: reference.is_some_and(Reference::count_varies),
             labels: setup.places().into_iter().map(|place| (place.clone(), setup.label(&place))).collect(),
             findings: reference
@@ -257,7 +247,6 @@ impl Basis {
                 "to": setup.places(),
                 "rate": setup.options.has_input().then(|| setup.usual_rate()),
                 "within_seconds": setup.within(),
-                "stdout_assumed": setup.assumes_stdout(),
                 "reference": reference.map(Reference::to_json),
             }),
         }

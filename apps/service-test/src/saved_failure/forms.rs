@@ -56,7 +56,7 @@ fn drawn_skip(setup: &Setup, stream: (u64, usize)) -> u32 {
 fn targets(setup: &Setup, class: Class) -> Vec<Target> {
     let mut targets: Vec<Target> = setup.targets(class).iter().map(Target::without_group).collect();
     if class == Class::Writes {
-        targets.truncate(setup.observed.written_topics.len().max(1));
+        targets.truncate(setup.result_topics().count().max(1));
     }
     targets
 }

@@ -248,7 +248,7 @@ impl Setup {
                 Source::Requests(client) => json!({ "requests": client }),
             }));
         }
-        delivery["to"] = one_or_list(self.observed.to.iter().map(|sink| match sink {
+        delivery["to"] = one_or_list(self.options.to.iter().map(|sink| match sink {
             Sink::Topic(topic) => json!(topic),
             Sink::Stdout => json!(STDOUT),
             Sink::Command(command) => json!({ "command": command }),

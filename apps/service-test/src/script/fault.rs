@@ -4,8 +4,10 @@ use scenario::Duration;
 use scenario::condition::Reaction;
 use scenario::fault::{Action, Fault, Hosts, InterceptRule, Lookups, RequestAction, Times, Until};
 use wire::ErrorCode;
+use world::disk::Unsynced;
 use world::intercept::Api;
 
+use super::input::Instance;
 use super::intercept::{LATENESS, PAUSE};
 use super::writer::{COMMITS, FAILOVER, FaultWriter, GRACE, REQUEST_WAIT, duration};
 use crate::faults::ServiceFaultKind;
@@ -109,7 +111,11 @@ impl FaultWriter<'_> {
     fn disturb(&mut self, fault: &ServiceFault, name: &str) {
         let victim = self.victim(&fault.target, name);
         match fault.outcome {
-            Outcome::Crash | Outcome::Frozen | Outcome::Unreachable => {
+            Outcome::Crash
+            | Outcome::Frozen
+            | Outcome::PowerLoss
+            | Outcome::Unreachable
+            | Outcome::Isolated => {
                 self.inject(&self.host_fault(fault.outcome, victim));
             }
             // The stop cancels the restart that would follow the kill.
@@ -131,20 +137,24 @@ impl FaultWriter<'_> {
                     self.push(Action::Start(numbered(BACKLOG, index).into()));
                 }
             }
-            Outcome::SecondInstance => self.second_instance(),
+            Outcome::SecondInstance => self.second_instance(Instance::Second),
+            Outcome::Replacement => self.second_instance(Instance::First),
             Outcome::OffsetGaps => self.offset_gaps(),
             Outcome::Tombstone => self.tombstone(),
             _ => {}
         }
     }
 
-    /// Returns the fault that an outcome is for a broker or a dependency.
+    /// Returns the fault that an outcome is for a node or a dependency.
     fn host_fault(&self, outcome: Outcome, victim: Hosts) -> Fault {
         let workers = self.setup.options.workers().map(Hosts::from);
         match outcome {
             Outcome::Crash => Fault::Kill(victim),
             Outcome::Down => Fault::Stop { processes: victim, waits: true },
             Outcome::Frozen => Fault::Pause(victim),
+            // Unlike a kill, this leaves the program's connections open.
+            Outcome::PowerLoss => Fault::PowerOff(victim, Unsynced::Kept),
+            Outcome::Isolated => Fault::Cut([victim, Hosts::list(["brokers", "controllers"])]),
             Outcome::Unreachable => {
                 let clients = Hosts::one_or_list(workers.filter(|worker| *worker != victim));
                 Fault::Cut([clients, victim])
@@ -249,7 +259,8 @@ impl FaultWriter<'_> {
         match (fault.outcome, &fault.target) {
             // A dependency restarts by itself, and the others have been started already.
             (Crash, Target::Dependency(_)) | (Restart, Target::Program | Target::Brokers) => {}
-            (Crash | Restart | LeaderLoss, _) => self.start_broker("brokers"),
+            (Crash | Restart | PowerLoss, Target::Controller) => self.push(Action::Start(victim)),
+            (Crash | Restart | PowerLoss | LeaderLoss, _) => self.start_broker("brokers"),
             (BrokerKillBefore | BrokerKillAfter, _) => {
                 self.wait(FAILOVER);
                 self.start_broker("brokers");
@@ -266,8 +277,12 @@ impl FaultWriter<'_> {
                 self.terminate(&point.from);
                 self.start_after_grace(Hosts::from(&point.from));
             }
-            (Frozen | Unreachable | UnknownHost, _) => {
+            (Frozen, Target::Dependency(_)) | (Unreachable | UnknownHost, _) => {
                 self.push(self.host_fault(fault.outcome, victim).repair())
+            }
+            (Frozen | Isolated, _) => {
+                self.push(self.host_fault(fault.outcome, victim).repair());
+                self.await_brokers_in_sync();
             }
             _ => {}
         }
@@ -280,6 +295,7 @@ impl FaultWriter<'_> {
             Target::AnyBroker => self.drawn_broker(name).into(),
             Target::Leader(topic) => Hosts::LeaderOf(format!("{topic}-0")),
             Target::Brokers => "brokers".into(),
+            Target::Controller => "controllers".into(),
             _ => Hosts::ReceiverOf(name.to_owned()),
         }
     }

@@ -32,10 +32,14 @@ const TOMBSTONE_TIME: Duration = Duration::from_secs(3);
 const JOIN_TIME: Duration = Duration::from_secs(5);
 /// The further wait for that, in seconds. If the first instance exits at the rebalance, its session of 45 s must end.
 const LATE_JOIN_SECONDS: f64 = 50.0;
-/// A second instance may exit at a rebalance. With more starts than this, it cannot run beside the first.
-const MAX_STARTS_OF_SECOND: u32 = 3;
 /// The least time for which both instances work, in seconds. It outlasts an automatic commit.
 const OVERLAP_SECONDS: f64 = 6.0;
+
+#[derive(Clone, Copy)]
+pub(super) enum Instance {
+    First = 1,
+    Second = 2,
+}
 
 fn has(episodes: &[Episode], kind: ServiceFaultKind) -> bool {
     episodes.iter().any(|episode| episode.has(kind))
@@ -96,7 +100,7 @@ impl Setup {
     pub(super) fn start_of_program(&self, episodes: &[Episode]) -> Vec<Action> {
         let start = Action::Start(self.options.name.as_str().into());
         if has(episodes, ServiceFaultKind::SecondInstance) {
-            vec![Action::Start(self.instance_name(1).into())]
+            vec![Action::Start(self.instance_name(Instance::First).into())]
         } else if has(episodes, ServiceFaultKind::OffsetGaps) && !self.options.warms_up {
             vec![Action::Wait(FIRST_TRANSACTIONS), start]
         } else {
@@ -143,8 +147,8 @@ impl Setup {
         self.feeds(false).into_iter().filter_map(with_tombstones).collect()
     }
 
-    fn instance_name(&self, number: u32) -> String {
-        format!("{}.{number}", self.options.name)
+    fn instance_name(&self, instance: Instance) -> String {
+        format!("{}.{}", self.options.name, instance as u32)
     }
 }
 
@@ -175,24 +179,27 @@ impl FaultWriter<'_> {
         self.push(Action::ExpectFor(keeps_running, TOMBSTONE_TIME));
     }
 
-    /// It is the second instance that leaves, so that partitions return to a process which has had them before.
-    pub(super) fn second_instance(&mut self) {
-        let second = self.setup.instance_name(2);
-        let keeps_running = Until::StartsAtMost { client: second.clone(), starts: MAX_STARTS_OF_SECOND };
+    /// If the second instance leaves, partitions return to a process which has had them before.
+    pub(super) fn second_instance(&mut self, leaving: Instance) {
+        let first = self.setup.instance_name(Instance::First);
+        let second = self.setup.instance_name(Instance::Second);
         self.push(Action::Start(second.as_str().into()));
-        self.push(Action::ExpectFor(keeps_running.clone(), JOIN_TIME));
+        self.wait(JOIN_TIME);
 
         // A standby gets no input, so this wait may be in vain.
         let late_join = LATE_JOIN_SECONDS + self.setup.observed.pace.start + self.time_for_all_keys();
         self.await_input_of(&second, late_join.ceil());
-        self.push(Action::Expect(keeps_running));
         self.wait(duration(OVERLAP_SECONDS.max(self.time_for_all_keys())));
 
-        self.terminate(&second);
+        let (leaving, staying) = match leaving {
+            Instance::First => (first, second),
+            Instance::Second => (second, first),
+        };
+        self.terminate(&leaving);
         // With `--same-state`, input lasts until shortly after the last such wait. Stale state shows only with more.
-        self.await_input_of(&self.setup.instance_name(1), 1.0);
+        self.await_input_of(&staying, 1.0);
         self.wait(GRACE);
-        self.inject(&Fault::Kill(second.into()));
+        self.inject(&Fault::Kill(leaving.into()));
     }
 
     fn await_input_of(&mut self, instance: &str, within: f64) {

@@ -14,9 +14,8 @@ impl Setup {
         let has = |kind: ServiceFaultKind| episodes.iter().any(|episode| episode.has(kind));
         let name = &self.options.name;
 
-        // The only required steps of these faults are those that end the run when the program exits.
-        let has_exited = (has(ServiceFaultKind::Tombstone) || has(ServiceFaultKind::SecondInstance))
-            && report.steps.iter().any(StepReport::fails_run);
+        // The only required step of this fault is the one that ends the run when the program exits.
+        let has_exited = has(ServiceFaultKind::Tombstone) && report.steps.iter().any(StepReport::fails_run);
         let Some(program) = report.programs.get_mut(name) else { return };
         if let Some(crash) = program.crashes.last().filter(|_| has_exited) {
             report.reason = Some(crash.text.clone());

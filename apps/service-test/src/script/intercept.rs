@@ -115,8 +115,8 @@ fn action(fault: &ServiceFault) -> RequestAction {
         BrokerKillBefore | BrokerDown | DatabaseKillBefore => RequestAction::Kill(Receiver, When::Before),
         BrokerKillAfter | DatabaseKillAfter => RequestAction::Kill(Receiver, When::After),
         // The intercept only finds the broker.
-        Crash | Restart | UnknownHost => NOTICE,
-        Down | Frozen | Unreachable | LateJoin | SecondInstance | Backlog | AbortedTransactions
+        Crash | Restart | Frozen | PowerLoss | Isolated | UnknownHost => NOTICE,
+        Down | Unreachable | LateJoin | SecondInstance | Replacement | Backlog | AbortedTransactions
         | OffsetGaps | Tombstone => {
             unreachable!("the table has no row with {:?} at a request", fault.outcome)
         }

@@ -166,7 +166,11 @@ impl<'a> FaultWriter<'a> {
     /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
     pub fn start_broker(&mut self, broker: &str) {
         self.push(Action::Start(broker.into()));
-        match self.setup.observed.written_topics.iter().chain(&self.setup.observed.topics).next() {
+        self.await_brokers_in_sync();
+    }
+
+    pub fn await_brokers_in_sync(&mut self) {
+        match self.setup.result_topics().chain(&self.setup.observed.topics).next() {
             Some(topic) => {
                 let in_sync = Until::TopicIsr { topic: topic.clone(), size: BROKERS.len() };
                 self.push(Action::Await(in_sync, Duration::from_secs(30)));

@@ -19,15 +19,20 @@ const REQUESTS_IN_TURN: u64 = 3;
 pub const FORMS: u64 = 84;
 
 impl Setup {
-    /// Returns the kinds of faults that the options select for the current places.
+    /// Returns the kinds of faults that the options select for the targets that are known.
     pub fn chosen_kinds(&self) -> Result<Vec<ServiceFaultKind>, OptionsError> {
         let chosen = &self.options.chosen;
         // A service may write its dead letters only during another fault.
         let is_needed = |option: &&str| *option != NEEDS_WRITES || self.options.dead_letters.is_empty();
-        for &kind in chosen {
-            if let Some(option) = kind.missing_option(self).filter(is_needed) {
-                return Err(OptionsError::FaultNeeds { kind, option });
+        for (flag, kinds) in [("--faults", chosen), ("--also", &self.options.added)] {
+            for &kind in kinds {
+                if let Some(option) = kind.missing_option(self).filter(is_needed) {
+                    return Err(OptionsError::FaultNeeds { flag, kind, option });
+                }
             }
+        }
+        if let Some(kind) = self.options.added.iter().find(|kind| self.skips(**kind)) {
+            return Err(OptionsError::AddedAndSkipped(*kind));
         }
 
         let applies = |kind: ServiceFaultKind| {
@@ -42,19 +47,17 @@ impl Setup {
     /// Returns true if the options ask for this kind, wherever the service has a target for it.
     pub fn selects(&self, kind: ServiceFaultKind) -> bool {
         let chosen = &self.options.chosen;
-        if chosen.is_empty() { kind.is_default(self) && !self.skips(kind) } else { chosen.contains(&kind) }
+        let is_wanted = kind.is_default(self) || self.options.added.contains(&kind);
+        if chosen.is_empty() { is_wanted && !self.skips(kind) } else { chosen.contains(&kind) }
     }
 
-    /// Returns true if a service may fail under this kind by design, and the user has not asked for it.
-    pub fn is_advisory(&self, kind: ServiceFaultKind) -> bool {
-        matches!(kind, ServiceFaultKind::SecondInstance | ServiceFaultKind::Tombstone)
-            && !self.options.chosen.contains(&kind)
-    }
-
-    /// Returns true if this kind shares no run with ordinary faults, because its failure may be only an advisory.
-    pub fn runs_apart(&self, kind: ServiceFaultKind) -> bool {
-        matches!(kind, ServiceFaultKind::SecondInstance | ServiceFaultKind::Tombstone)
-            || kind == ServiceFaultKind::OffsetGaps && self.options.same_state
+    /// Returns the kinds of input that are sent only on request, and about which the options say nothing.
+    pub fn unsent_inputs(&self) -> Vec<ServiceFaultKind> {
+        let is_unsent = |kind: &ServiceFaultKind| {
+            let is_mentioned = !self.options.chosen.is_empty() || self.skips(*kind);
+            !is_mentioned && !self.selects(*kind) && kind.missing_option(self).is_none()
+        };
+        [ServiceFaultKind::Tombstone, ServiceFaultKind::AbortedInput].into_iter().filter(is_unsent).collect()
     }
 
     /// Returns true if `--skip` names a kind that this fault resembles.
@@ -157,13 +160,13 @@ impl Setup {
         let first = named[(index % count) as usize];
         let mut rng = derive(seed, "test/kinds");
         let mut kinds = vec![(first, round)];
-        if round > 0 && self.options.has_input() && !self.runs_apart(first) {
+        if round > 0 && self.options.has_input() && !first.runs_apart() {
             let second = named[rng.below(count) as usize];
             let is_once_only = matches!(
                 second,
                 ServiceFaultKind::KillAtStart | ServiceFaultKind::AbortedInput | ServiceFaultKind::Backlog
             );
-            if !self.runs_apart(second) && (!is_once_only || second != first) {
+            if !second.runs_apart() && (!is_once_only || second != first) {
                 kinds
                     .insert(usize::from(second != ServiceFaultKind::KillAtStart), (second, rng.below(FORMS)));
             }
@@ -228,6 +231,8 @@ impl ServiceFaultKind {
             {
                 false
             }
+            // Only compacted topics usually have them.
+            ServiceFaultKind::Tombstone => false,
             // Most libraries read aborted records by default, which is correct for topics without transactions.
             ServiceFaultKind::AbortedInput
                 if !setup.options.is_exactly_once() || setup.result_topics().next().is_none() =>

@@ -56,12 +56,7 @@ impl Setup {
             options: Arc::new(options),
         };
 
-        let mut widest = setup.clone();
-        if setup.options.has_input() && setup.options.finds_places && !given.only_prints {
-            // Faults on writes can be refused only when the reference has found no topic.
-            widest.add_result_topic("results");
-        }
-        setup.observed.kinds = widest.chosen_kinds()?;
+        setup.observed.kinds = setup.chosen_kinds()?;
         Ok(setup)
     }
 
@@ -70,30 +65,15 @@ impl Setup {
         Setup { reference, observed: Observed { count, ..self.observed.clone() }, ..self.clone() }
     }
 
-    /// Returns true if printed lines are taken for results only because no other place is known.
-    pub fn assumes_stdout(&self) -> bool {
-        self.options.finds_places && self.observed.to == [Sink::Stdout]
-    }
-
-    pub fn add_result_topic(&mut self, topic: &str) {
-        if self.assumes_stdout() {
-            self.observed.to.clear();
-        }
-        self.observed.to.push(Sink::Topic(topic.to_owned()));
-        if !self.observed.topics.iter().any(|known| known == topic) {
-            self.observed.topics.push(topic.to_owned());
-        }
-    }
-
     /// Returns the name of each sink in a scenario and a report.
     pub fn places(&self) -> Vec<String> {
-        let delivery = Delivery { to: self.observed.to.clone(), ..Delivery::default() };
-        (0..self.observed.to.len()).map(|sink| delivery.place(sink)).collect()
+        let delivery = Delivery { to: self.options.to.clone(), ..Delivery::default() };
+        (0..self.options.to.len()).map(|sink| delivery.place(sink)).collect()
     }
 
     /// Returns the name by which the user knows a place.
     pub fn label(&self, place: &str) -> String {
-        match self.places().iter().zip(&self.observed.to).find(|(name, _)| *name == place) {
+        match self.places().iter().zip(&self.options.to).find(|(name, _)| *name == place) {
             Some((_, Sink::Command(_))) => place.replace("command", "--results"),
             _ => place.to_owned(),
         }
@@ -104,7 +84,11 @@ impl Setup {
     }
 
     pub fn result_topics(&self) -> impl Iterator<Item = &String> {
-        observed::topics_of(&self.observed.to)
+        observed::topics_of(&self.options.to)
+    }
+
+    pub fn is_result_topic(&self, topic: &str) -> bool {
+        self.result_topics().any(|own| own == topic)
     }
 
     pub fn has_share_group(&self) -> bool {
@@ -158,10 +142,12 @@ pub(super) mod tests {
                 "--results" => given.results.push(value()),
                 "--stub" => given.stub.push(crate::options::http::parse_stub(&value()).unwrap()),
                 "--faults" => given.faults.push(value().parse().unwrap()),
+                "--also" => given.also.push(value().parse().unwrap()),
                 "--skip" => given.skip.push(value().parse().unwrap()),
                 "--skip-at" => given.skip_at.push(Exclusion::parse(&value()).unwrap()),
                 "--guarantee" => given.guarantee = Some(value()),
                 "--only" => given.only = Some(value()),
+                "--invalid" => given.invalid = Some(value()),
                 "--ignore-field" => given.ignore_field.push(value()),
                 "--partitions" => given.partitions = Some(value().parse().unwrap()),
                 "--rate" => given.rate = Some(value().parse().unwrap()),
@@ -183,7 +169,7 @@ pub(super) mod tests {
         let all = [
             "",
             "--to b",
-            "--from a",
+            "--from a --to stdout",
             "--from a --from b --to c --to d --dead-letters e --guarantee exactly_once --partitions 1",
             "--from a --to b --same-state --warm-up --rate 0.5",
             "--from a --to b --ordered --only k[0-5]",
@@ -242,8 +228,33 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn unusual_inputs_are_sent_only_on_request() {
+        use ServiceFaultKind::*;
+        for (options, sends_tombstones, unsent) in [
+            ("", false, &[Tombstone, AbortedInput][..]),
+            ("--guarantee exactly_once", false, &[Tombstone]),
+            ("--also tombstone", true, &[AbortedInput]),
+            ("--skip tombstone", false, &[AbortedInput]),
+            ("--faults tombstone", true, &[]),
+        ] {
+            let setup = setup(&format!("--from a --to b {options}")).unwrap();
+            assert_eq!(setup.observed.kinds.contains(&Tombstone), sends_tombstones, "{options}");
+            assert_eq!(setup.unsent_inputs(), unsent, "{options}");
+        }
+    }
+
+    #[test]
     fn options_without_meaning_are_refused() {
         assert!(matches!(setup("--to stdout"), Err(OptionsError::NoTopics(_))));
+        assert!(matches!(setup("--from a"), Err(OptionsError::NoSink)));
+        assert!(matches!(
+            setup("--from a --to b --also restart --skip restart"),
+            Err(OptionsError::AddedAndSkipped(_))
+        ));
+        assert!(matches!(
+            setup("--to b --also tombstone"),
+            Err(OptionsError::FaultNeeds { flag: "--also", .. })
+        ));
         assert!(matches!(setup("--guarantee exactly_once"), Err(OptionsError::NoTopics(_))));
         assert!(matches!(setup("--from a --value {}"), Err(OptionsError::Part(_))));
         assert!(matches!(
@@ -259,7 +270,7 @@ pub(super) mod tests {
         for (text, is_valid) in [("a {message}\n \t\nb {message}\n", true), ("  \n", false)] {
             std::fs::write(&file, text).unwrap();
             assert_eq!(
-                setup(&format!("--from a --values {}", file.path().display())).is_ok(),
+                setup(&format!("--from a --to b --values {}", file.path().display())).is_ok(),
                 is_valid,
                 "{text}"
             );

@@ -1,8 +1,8 @@
 //! Derives the results that each input needs from runs without faults.
 //!
-//! The second run has the inputs of the first in another order. What both agree on is taken to depend on the input
-//! alone, and is required of every seed. What they disagree on depends on timing or chance, and is not required, except
-//! that an input always needs some result.
+//! The user's contract says that each input needs a result, and these runs can only ask for more. The second run has the
+//! inputs of the first in another order. What both agree on is taken to depend on the input alone, and is required of
+//! every seed. What they disagree on depends on timing or chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,33 +19,34 @@ pub type Counts = BTreeMap<String, u64>;
 pub enum Fate {
     Results(Counts),
     DeadLetter(String),
-    /// The program fetched it and went on, without any sign of a failure.
-    Skipped,
-    Unfinished,
-    Unfetched,
+    NoResult,
 }
 
 /// The fates of the inputs of one source, by producer and number.
 pub type Sample = BTreeMap<(String, u32), Fate>;
 
 /// Returns the fates of a source's inputs. Only results in `places` count.
-pub fn sample(outcomes: &Outcomes, source: &str, places: &[String], may_filter: bool) -> Sample {
-    let inputs = || outcomes.inputs.iter().filter(|input| input.source == source);
-    let commits = inputs().any(|input| input.is_committed);
+pub fn sample(outcomes: &Outcomes, source: &str, places: &[String]) -> Sample {
     let fate = |input: &InputOutcome| {
-        let place_with = |role| input.results.keys().find(|place| outcomes.places.get(*place) == Some(&role));
         let mut counts = input.results.clone();
         counts.retain(|place, _| places.contains(place));
-        let is_passed = (input.is_committed || !commits) && place_with(PlaceRole::Retries).is_none();
-        match place_with(PlaceRole::DeadLetters) {
+        match place_with_role(outcomes, input, PlaceRole::DeadLetters) {
             Some(topic) => Fate::DeadLetter(topic.clone()),
-            None if !counts.is_empty() => Fate::Results(counts),
-            None if !input.is_fetched => Fate::Unfetched,
-            None if may_filter && is_passed => Fate::Skipped,
-            None => Fate::Unfinished,
+            None if counts.is_empty() => Fate::NoResult,
+            None => Fate::Results(counts),
         }
     };
-    inputs().map(|input| ((input.producer.clone(), input.number), fate(input))).collect()
+    let inputs = outcomes.inputs.iter().filter(|input| input.source == source);
+    inputs.map(|input| ((input.producer.clone(), input.number), fate(input))).collect()
+}
+
+/// Returns a place with this role that an input has reached.
+pub fn place_with_role<'a>(
+    outcomes: &Outcomes,
+    input: &'a InputOutcome,
+    role: PlaceRole,
+) -> Option<&'a String> {
+    input.results.keys().find(|place| outcomes.places.get(*place) == Some(&role))
 }
 
 impl Fate {
@@ -53,13 +54,9 @@ impl Fate {
         if let Fate::Results(counts) = self { Some(counts) } else { None }
     }
 
-    fn has_outcome(&self) -> bool {
-        matches!(self, Fate::Results(_) | Fate::DeadLetter(_))
-    }
-
     /// Returns true if a rule may rest on this fate only once a second run has shown it too.
     pub fn needs_confirmation(&self) -> bool {
-        *self == Fate::Skipped || self.counts().is_some_and(|counts| counts.values().sum::<u64>() > 1)
+        self.counts().is_some_and(|counts| counts.values().sum::<u64>() > 1)
     }
 }
 
@@ -72,19 +69,15 @@ pub struct Model {
     exceptions: BTreeMap<Vec<Counts>, BTreeMap<String, Vec<u32>>>,
     /// The number after the last input of each producer.
     ends: BTreeMap<String, u32>,
-    /// How many inputs had each fate. Here `Skipped` means filtered, and all unexplained inputs are `Unfinished`.
+    /// How many inputs had each fate.
     pub fates: BTreeMap<Fate, u64>,
     /// True if an input had more results in one run than in the other.
     pub count_varies: bool,
-    /// An input that one run skipped and the other did not.
-    pub sometimes_skipped: Option<String>,
-    /// Whether the first and the second run have an input without an outcome that is not filtered.
-    pub has_loss: [bool; 2],
 }
 
 impl Model {
-    /// `second` may be empty. `spare_topics` are places of results that neither run has used.
-    pub fn new(first: &Sample, second: &Sample, spare_topics: &[String]) -> Model {
+    /// `second` may be empty.
+    pub fn new(first: &Sample, second: &Sample) -> Model {
         let mut model = Model::default();
         let mut seen: BTreeMap<&Counts, u64> = BTreeMap::new();
         for (input, fate) in first {
@@ -96,12 +89,8 @@ impl Model {
         }
         model.usual =
             if model.count_varies { lower_bounds(&seen) } else { seen.into_keys().cloned().collect() };
-        if !model.usual.is_empty() {
-            model.usual.extend(spare_topics.iter().map(|topic| Counts::from([(topic.clone(), 1)])));
-        }
         for (input, fate) in first {
-            let alternatives = match (fate, second.get(input)) {
-                (_, other) if is_filtered(fate, other) => vec![Counts::new()],
+            let alternatives: Vec<Counts> = match (fate, second.get(input)) {
                 (Fate::Results(own), Some(other)) if other == fate && !model.count_varies => {
                     // Faults change a program's state, so an input may take another route than it did without them.
                     let is_allowed = |counts: &&Counts| !is_less(counts, own) && !is_less(own, counts);
@@ -119,21 +108,9 @@ impl Model {
 
     fn compare(&mut self, (producer, number): &(String, u32), fate: &Fate, other: Option<&Fate>) {
         self.ends.insert(producer.clone(), number + 1);
-        if is_filtered(fate, other) {
-            *self.fates.entry(Fate::Skipped).or_default() += 1;
-            return;
-        }
-        *self.fates.entry(if fate.has_outcome() { fate.clone() } else { Fate::Unfinished }).or_default() += 1;
-        self.has_loss[0] |= !fate.has_outcome();
-        self.has_loss[1] |= other.is_some_and(|other| !other.has_outcome());
-        match (fate, other) {
-            (Fate::Results(one), Some(Fate::Results(other))) => {
-                self.count_varies |= is_less(one, other) || is_less(other, one);
-            }
-            (Fate::Skipped, Some(Fate::Results(_))) | (Fate::Results(_), Some(Fate::Skipped)) => {
-                self.sometimes_skipped.get_or_insert_with(|| format!("{producer}-{number}"));
-            }
-            _ => {}
+        *self.fates.entry(fate.clone()).or_default() += 1;
+        if let (Fate::Results(one), Some(Fate::Results(other))) = (fate, other) {
+            self.count_varies |= is_less(one, other) || is_less(other, one);
         }
     }
 
@@ -164,21 +141,11 @@ impl Model {
             }
         };
         add(&self.usual, &|_| Some("0..".to_owned()));
-        if self.fates.contains_key(&Fate::Skipped) {
-            // Later inputs may be filtered too. They are compared with the reference after the run.
-            let alternatives = [&self.usual[..], &[Counts::new()]].concat();
-            add(&alternatives, &|producer| Some(format!("{}..", self.ends.get(producer).unwrap_or(&0))));
-        }
         for (alternatives, inputs) in &self.exceptions {
             add(alternatives, &|producer| inputs.get(producer).map(|numbers| ranges(numbers)));
         }
         rules
     }
-}
-
-/// A program may commit a filtered input only with a later one, which the longer second run has.
-fn is_filtered(first: &Fate, second: Option<&Fate>) -> bool {
-    matches!(first, Fate::Skipped | Fate::Unfinished) && second == Some(&Fate::Skipped)
 }
 
 /// Returns true if `one` is what remains of `other` after a loss.
@@ -213,13 +180,11 @@ pub fn ranges(numbers: &[u32]) -> String {
 mod tests {
     use super::*;
 
-    /// Each word is an input: a letter for each result in the place of that name, `-` if it was skipped, `?` if it is
-    /// unfinished, `_` if it was not fetched, and `!` for a dead letter.
+    /// Each word is an input: a letter for each result in the place of that name, `-` for no result, and `!` for
+    /// a dead letter.
     fn model(first: &str, second: &str) -> Model {
         let fate = |word: &str| match word {
-            "-" => Fate::Skipped,
-            "?" => Fate::Unfinished,
-            "_" => Fate::Unfetched,
+            "-" => Fate::NoResult,
             "!" => Fate::DeadLetter("dlt".to_owned()),
             _ => {
                 Fate::Results(word.chars().map(|c| (c.to_string(), word.matches(c).count() as u64)).collect())
@@ -228,7 +193,7 @@ mod tests {
         let sample = |text: &str| -> Sample {
             (0..).map(|number| ("shop".to_owned(), number)).zip(text.split_whitespace().map(fate)).collect()
         };
-        Model::new(&sample(first), &sample(second), &[])
+        Model::new(&sample(first), &sample(second))
     }
 
     #[test]
@@ -240,28 +205,12 @@ mod tests {
             ("aaa aa aaaa", "aa aaa aa", "0.. {a:1}"),
             ("a ab a", "ab a a", "0.. [{a:1},{a:1,b:1}]"),
             ("a aa a", "a aa a", "0.. [{a:1},{a:2}]; 0,2 {a:1}; 1 {a:2}"),
-            ("- - a ?", "- - a - a", "0.. {a:1}; 4.. [{a:1},{}]; 0..1,3 {}"),
+            ("- - a -", "- - a - a", "0.. {a:1}"),
         ] {
             let model = model(first, second);
             let show =
                 |rule: &Value| format!("{} {}", rule["inputs"]["shop"], rule["results"]).replace('"', "");
             assert_eq!(model.rules(&["shop"]).iter().map(show).collect::<Vec<_>>().join("; "), expected);
-            assert_eq!(model.has_loss, [false; 2], "{first}");
-        }
-    }
-
-    #[test]
-    fn a_loss_is_not_taken_for_a_filter() {
-        for (first, second, has_loss) in [
-            ("_ a", "_ a", [true, true]),
-            ("a ?", "a ?", [true, true]),
-            ("a -", "", [true, false]),
-            ("a -", "a a -", [true, false]),
-            ("a a", "- a", [false, true]),
-        ] {
-            let model = model(first, second);
-            assert!(model.is_one_result_in("a"), "{first}");
-            assert_eq!(model.has_loss, has_loss, "{first}");
         }
     }
 }

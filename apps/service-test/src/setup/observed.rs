@@ -26,12 +26,8 @@ pub enum Expected {
 
 #[derive(Clone, Debug)]
 pub struct Observed {
-    /// The places of results: those that the user has named, and those that the reference has found.
-    pub to: Vec<Sink>,
     /// The topics that exist from the start.
     pub topics: Vec<String>,
-    /// The topics of results that the program writes.
-    pub written_topics: Vec<String>,
     /// The kinds of faults that apply to these places. Not empty.
     pub kinds: Vec<ServiceFaultKind>,
     /// The calls that the service has made without faults, from when it had input.
@@ -55,22 +51,14 @@ pub struct Observed {
 impl Observed {
     /// Returns what is assumed before the first run. The kinds of faults are still to be chosen.
     pub fn assumed(options: &Options) -> Observed {
-        let to = if options.has_input() && options.to.is_empty() {
-            vec![Sink::Stdout]
-        } else {
-            options.to.clone()
-        };
-        let written_topics: Vec<String> = topics_of(&to).cloned().collect();
-
         let inputs = options.from.iter().filter_map(|source| match source {
             Source::Topic(topic) => Some(topic),
             Source::Requests(_) => None,
         });
-        let topics = inputs.chain(&written_topics).chain(&options.dead_letters).chain(&options.other_topics);
+        let topics =
+            inputs.chain(topics_of(&options.to)).chain(&options.dead_letters).chain(&options.other_topics);
         Observed {
-            to,
             topics: without_repeats(topics.cloned()),
-            written_topics,
             kinds: Vec::new(),
             calls: Arc::default(),
             expected: if options.same_state { Expected::Any } else { Expected::OneResult },

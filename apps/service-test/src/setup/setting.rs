@@ -163,9 +163,7 @@ impl Setup {
     /// Returns true if the program reads some topic, and has only results in this one.
     fn is_only_result(&self, topic: &str) -> bool {
         let is_input = |source: &Source| matches!(source, Source::Topic(input) if input == topic);
-        self.options.consumes()
-            && self.observed.written_topics.iter().any(|written| written == topic)
-            && !self.options.from.iter().any(is_input)
+        self.options.consumes() && self.is_result_topic(topic) && !self.options.from.iter().any(is_input)
     }
 
     /// Learns from a setting in which the program has failed without faults. It may be written for its topics, as one

@@ -52,7 +52,7 @@ impl Setup {
                 targets
             }
             Class::Heartbeats => each(self.groups_with_faults(), Target::Heartbeats),
-            Class::Traffic => match self.observed.written_topics.first() {
+            Class::Traffic => match self.result_topics().next() {
                 Some(topic) => vec![Target::Writes(Some(topic.clone()))],
                 None => vec![Target::Traffic],
             },
@@ -71,6 +71,7 @@ impl Setup {
             Class::AnyBroker => vec![Target::AnyBroker],
             Class::Leaders => self.observed.topics.iter().cloned().map(Target::Leader).collect(),
             Class::Brokers => vec![Target::Brokers],
+            Class::Controller => vec![Target::Controller],
             Class::LocalPoints | Class::RequestPoints | Class::KafkaPoints | Class::Points(_) => Vec::new(),
         }
     }
@@ -81,11 +82,7 @@ impl Setup {
         let options = &*self.options;
         let if_none = |option| self.targets(class).is_empty().then_some(option);
         match class {
-            Writes => {
-                let has_topic =
-                    self.result_topics().next().is_some() || !self.topics_with_faults().is_empty();
-                (options.has_input() && !has_topic).then_some(NEEDS_WRITES)
-            }
+            Writes => (options.has_input() && self.topics_with_faults().is_empty()).then_some(NEEDS_WRITES),
             Offsets | Commits | Heartbeats | InputWrites | Input => {
                 (!options.consumes()).then_some(NEEDS_INPUT)
             }
@@ -95,14 +92,15 @@ impl Setup {
             Stubs => if_none("--stub HOST:PORT"),
             Served => if_none("--request"),
             Leaders => if_none("--from TOPIC or --to TOPIC"),
-            Traffic | AnyBroker | Brokers | LocalPoints | RequestPoints | KafkaPoints | Points(_) => None,
+            Traffic | AnyBroker | Brokers | Controller | LocalPoints | RequestPoints | KafkaPoints
+            | Points(_) => None,
         }
     }
 
     /// Returns the topics that the service writes without faults, besides those of its results.
     pub fn further_topics(&self) -> Vec<String> {
         let mut topics = subjects(&self.observed.calls, &Target::Writes(None));
-        topics.retain(|topic| !self.observed.written_topics.contains(topic));
+        topics.retain(|topic| !self.is_result_topic(topic));
         topics
     }
 
@@ -112,7 +110,7 @@ impl Setup {
 
     fn topics_with_faults(&self) -> Vec<String> {
         let further = self.further_topics().into_iter().take(MAX_FURTHER_TARGETS);
-        self.observed.written_topics.iter().cloned().chain(further).collect()
+        self.result_topics().cloned().chain(further).collect()
     }
 
     /// A single group needs no name, and an intercept cannot name a share group.

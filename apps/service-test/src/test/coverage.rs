@@ -82,9 +82,7 @@ impl Coverage {
             _ if !setup.options.has_input() => in_this_run >= REQUESTS_WITHOUT_INPUT,
             _ if fault.target == Target::Served => true,
             // A service may write its results long after its input.
-            Some(topic) if setup.observed.written_topics.contains(topic) => {
-                chances(&setup.observed.calls) > 0
-            }
+            Some(topic) if setup.is_result_topic(topic) => chances(&setup.observed.calls) > 0,
             // Another topic can have a new name in each run, or a producer of its own with `acks=0`.
             Some(_) if in_this_run == 0 || fault.outcome.needs_response() => false,
             // The user has spared the first inputs, which may have filled a cache.

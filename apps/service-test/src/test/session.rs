@@ -14,14 +14,12 @@ use super::gate::Gate;
 use super::search::Search;
 use super::shrink::{isolate, shrink};
 use super::{Listener, Test};
-use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::ServiceFault;
 use crate::findings;
 use crate::planner::Planner;
 use crate::reference::Reference;
 use crate::results::advice::advice;
-use crate::results::advisory::Advisory;
 use crate::results::record::{AcceptedRun, Basis, RunRecord};
 use crate::results::saved::SavedRun;
 use crate::runs::{Run, Stop};
@@ -80,7 +78,6 @@ impl<'a> Session<'a> {
         let ended = match result {
             Ok(()) => StopReason::Done,
             Err(Stop::Failed(run)) => {
-                session.reference.setup.observed.to.clone_from(&run.setup.observed.to);
                 session.reference.setup.observed.pace = run.setup.observed.pace;
                 let saved = SavedRun::new(&run, &session.test.executor);
                 session.record(&run, Some(saved), None)?;
@@ -148,8 +145,6 @@ impl<'a> Session<'a> {
     pub fn is_routine(&self, run: &Run) -> bool {
         if run.has_passed() {
             self.reference.supports(run)
-        } else if Advisory::of(run).is_some() {
-            run.is_unfinished() || !self.is_new_advisory(run)
         } else {
             run.is_unfinished() || self.is_known_failure(run) || self.is_accepted_again(run)
         }
@@ -158,11 +153,7 @@ impl<'a> Session<'a> {
     /// Returns true if a routine run may still be saved to a file.
     pub fn may_save(&self, run: &Run) -> bool {
         let is_first_unfinished = run.is_unfinished() && self.test.results.unfinished.is_empty();
-        is_first_unfinished || self.is_new_advisory(run) || !self.new_crashes(run).is_empty()
-    }
-
-    fn is_new_advisory(&self, run: &Run) -> bool {
-        Advisory::of(run).is_some_and(|advisory| !self.test.results.advisories.contains_key(&advisory.fault))
+        is_first_unfinished || !self.new_crashes(run).is_empty()
     }
 
     /// Returns true if a run has the findings of one that was shrunk and accepted, and all of its faults.
@@ -208,7 +199,7 @@ impl<'a> Session<'a> {
     /// Records a run with a confirmed verdict. A new failure ends the test, unless the user wants it to go on.
     pub fn finish(&mut self, run: Run) -> Result<(), Stop> {
         let accepted = findings::accepting(&self.test.team.accepted, &run);
-        if run.has_failed() && accepted.is_none() && Advisory::of(&run).is_none() {
+        if run.has_failed() && accepted.is_none() {
             self.failures += 1;
             if !self.test.schedule.keep_going {
                 return Err(Stop::failed(run));
@@ -225,11 +216,6 @@ impl<'a> Session<'a> {
 
     /// Saves a run if it shows something that no saved run does.
     fn save(&mut self, run: &Run) -> Option<SavedRun> {
-        if Advisory::of(run).is_some() {
-            // Most services fail at a tombstone, so their gates leave no files.
-            let is_worth_saving = self.is_new_advisory(run) && !run.has(ServiceFaultKind::Tombstone);
-            return is_worth_saving.then(|| SavedRun::new(run, &self.test.executor));
-        }
         if run.is_unfinished() {
             return self.test.results.unfinished.is_empty().then(|| SavedRun::new(run, &self.test.executor));
         }
@@ -302,13 +288,8 @@ impl<'a> Session<'a> {
         let entries = self.test.team.accepted.iter().enumerate();
         let tried_entries =
             entries.filter(|(_, entry)| entry.is_tried_by(&faults)).map(|(index, _)| index).collect();
-        let mut record =
+        let record =
             RunRecord { saved, basis, accepted, tried_entries, ..RunRecord::new(run, self.test.plan.shard) };
-        match Advisory::of(run) {
-            Some(_) if record.accepted.is_some() => record.crashes.clear(),
-            Some(advisory) => advisory.replace_failure(&mut line, &mut record),
-            None => {}
-        }
 
         if self.test.is_gate {
             self.held.push((line, record));
@@ -319,9 +300,6 @@ impl<'a> Session<'a> {
 }
 
 fn shrink_failure(test: &Test, saved_failures: &SavedFailures, run: Run) -> Run {
-    if Advisory::of(&run).is_some() {
-        return run;
-    }
     let Some(goal) = Goal::from_run(&run.result, None).filter(|_| !test.setup.options.is_live) else {
         return run;
     };

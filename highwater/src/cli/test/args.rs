@@ -27,9 +27,8 @@ pub struct TestArgs {
     #[arg(long, value_name = "TOPIC", group = "source")]
     pub from: Vec<String>,
     /// A topic for the program's results, or `stdout` if it prints them; may be repeated
-    /// [default: where a run without faults has them]
     ///
-    /// With neither input nor results, only the program's requests are checked.
+    /// Each input needs a result in some sink, and each sink needs results. With neither input nor results, only the program's requests are checked.
     #[arg(long, value_name = "TOPIC")]
     pub to: Vec<String>,
     /// Another topic that must exist from the start; may be repeated
@@ -58,8 +57,8 @@ pub struct TestArgs {
     pub print: Option<u64>,
     /// The program and its arguments. It runs with your rights and without a sandbox
     ///
-    /// It starts in the current directory, finds the brokers in KAFKA_BOOTSTRAP_SERVERS, and is started again a
-    /// second after a kill or an exit code other than 0.
+    /// It starts in the current directory, finds the brokers in KAFKA_BOOTSTRAP_SERVERS, and is started again after
+    /// a kill or an exit code other than 0: at first after a second, and after up to 30 s if it keeps exiting.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
     #[command(flatten)]
@@ -87,9 +86,16 @@ pub struct TestArgs {
     #[arg(long, requires = "from", conflicts_with_all = ["guarantee", "ordered", "only", "result_id"], help_heading = "Checks")]
     pub same_state: bool,
     /// Require a result only for the inputs whose value contains a match of this regular expression
-    /// [default: all but those that the program skips in two runs without faults]
+    /// [default: all inputs]
+    ///
+    /// This declares a filter. If the program skips other inputs, the test fails.
     #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter, help_heading = "Checks")]
     pub only: Option<String>,
+    /// Let the inputs whose value contains a match of this regular expression become dead letters even without faults
+    ///
+    /// They must still not be lost.
+    #[arg(long, value_name = "REGEX", requires = "source", value_parser = parse_filter, help_heading = "Checks")]
+    pub invalid: Option<String>,
     /// Do not compare this field of the results with the runs without faults; may be repeated
     ///
     /// Name it as the report does, such as customer.name or 'column 3'. The name of an object covers all its fields.
@@ -101,7 +107,7 @@ pub struct TestArgs {
         help_heading = "Checks"
     )]
     pub ignore_field: Vec<String>,
-    /// A topic for inputs that the program gives up, which are counted and not lost; may be repeated
+    /// A topic for inputs that the program gives up during a fault, which are counted and not lost; may be repeated
     ///
     /// Topics with dlt, dlq or dead-letter in their name need no option.
     #[arg(long, value_name = "TOPIC", requires = "source", help_heading = "Checks")]
@@ -109,7 +115,7 @@ pub struct TestArgs {
     /// The program's time to catch up after the last fault, in virtual time [default: 60s, or more if its results come late]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Checks")]
     pub within: Option<f64>,
-    /// Fail if the program crashes in a run whose faults are all retriable
+    /// Fail even for a crash from which the program recovers, if all faults of the run are retriable
     #[arg(long, help_heading = "Checks")]
     pub fail_on_crash: bool,
     /// Fail if an acknowledged message is lost, even if Kafka allows the loss, as it does with acks=1
@@ -142,6 +148,17 @@ pub struct TestArgs {
     /// Inject only these kinds of faults; one of the search starts a search [default: all that apply]
     #[arg(long, alias = "fault", value_name = "KIND,…", value_delimiter = ',', value_parser = fault_kind(), help_heading = "Faults")]
     pub faults: Vec<ServiceFaultKind>,
+    /// Also inject these kinds, which are left out by default: tombstone, aborted-input, or with --ordered rejected-write
+    #[arg(
+        long,
+        value_name = "KIND,…",
+        value_delimiter = ',',
+        value_parser = fault_kind(),
+        conflicts_with = "faults",
+        hide_possible_values = true,
+        help_heading = "Faults"
+    )]
+    pub also: Vec<ServiceFaultKind>,
     /// Do not inject these kinds of faults, nor other kinds that can have the same effect
     #[arg(
         long,
@@ -209,6 +226,7 @@ impl TestArgs {
             guarantee: self.guarantee.clone(),
             ordered: self.ordered,
             only: self.only.clone(),
+            invalid: self.invalid.clone(),
             ignore_field: self.ignore_field.clone(),
             instances: self.instances,
             rate: self.rate,
@@ -217,6 +235,7 @@ impl TestArgs {
             no_jvm_defaults: self.no_jvm_defaults,
             liveness: self.liveness.clone(),
             faults: self.faults.clone(),
+            also: self.also.clone(),
             skip: self.skip.clone(),
             skip_at: self.skip_at.clone(),
             fail_on_crash: self.fail_on_crash,
@@ -225,7 +244,6 @@ impl TestArgs {
             cpu_limit: self.cpu_limit,
             live: self.live,
             command: self.command.clone(),
-            only_prints: self.print.is_some(),
             value: self.input.value.clone(),
             values: self.input.values.clone(),
             key: self.input.key.clone(),

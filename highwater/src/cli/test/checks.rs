@@ -85,7 +85,6 @@ impl Summary<'_> {
                 if group.first.is_under_retriable_faults() { RETRIABLE_CRASH_WARNING } else { CRASH_WARNING };
             self.remark(rule, group.seed, results.text_of(group))
         });
-        let advisories = self.advisories().map(|(seed, fault, text)| self.remark(fault, seed, &text));
 
         let name = &self.setup.options.name;
         let check = |(warning, number): (Remark, u64)| {
@@ -95,7 +94,7 @@ impl Summary<'_> {
             remarks: vec![self.remark("accepted", seed, &text)],
             ..Check::excused(format!("accepted finding {number} about {name}"), "the finding is accepted")
         };
-        let warnings = warnings.chain(crashes).chain(advisories).zip(1..).map(check);
+        let warnings = warnings.chain(crashes).zip(1..).map(check);
         warnings.chain(self.accepted_findings().into_iter().zip(1..).map(accepted)).collect()
     }
 

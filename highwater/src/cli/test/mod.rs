@@ -3,7 +3,6 @@
 //! The crate `service_test` makes the runs. This module has the flags, and prints and writes the results.
 
 mod accepted;
-mod advisories;
 mod arg_groups;
 mod args;
 mod checks;

@@ -23,7 +23,7 @@ impl Summary<'_> {
     pub fn warnings(&self, is_verbose: bool) -> String {
         let text =
             if self.is_gate && !is_verbose { self.brief_warnings() } else { self.full_warnings(is_verbose) };
-        text + &self.unfinished_runs() + &self.accepted_paragraphs() + &self.advisory_paragraphs(is_verbose)
+        text + &self.unfinished_runs() + &self.accepted_paragraphs()
     }
 
     /// Renders a few lines for each of the first warnings and crashes, so that the gate's report fits a screen.
@@ -138,7 +138,7 @@ impl Summary<'_> {
     }
 
     /// Says how a team keeps a failure in its gate, or accepts it.
-    pub fn next_steps(&self, saved: &SavedRun) -> String {
+    fn next_steps(&self, saved: &SavedRun) -> String {
         let mut text = String::new();
         if saved.kept_as.is_none() && !saved.entries.is_empty() && self.reproduce(saved.seed).is_some() {
             let folder = &self.team.failures_folder;
@@ -150,7 +150,7 @@ impl Summary<'_> {
         text + &self.how_to_accept(&saved.entries)
     }
 
-    pub fn how_to_accept(&self, entries: &[String]) -> String {
+    fn how_to_accept(&self, entries: &[String]) -> String {
         let mut text = String::new();
         if !entries.is_empty() {
             let file = self.team.accepted_file.display();
@@ -161,7 +161,7 @@ impl Summary<'_> {
     }
 
     /// Renders the faults and the setting of a saved run, and the command that repeats it.
-    pub fn origin(&self, saved: &SavedRun) -> String {
+    fn origin(&self, saved: &SavedRun) -> String {
         let bug =
             saved.library_bug.iter().map(|bug| hanging("  ", &format!("This looks like a known bug: {bug}")));
         let mut text: String = bug.collect();
@@ -216,7 +216,7 @@ fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
 }
 
-pub fn first_sentence(text: &str) -> &str {
+fn first_sentence(text: &str) -> &str {
     let line = first_line(text);
     line.find(". ").map_or(line, |end| &line[..=end])
 }

@@ -110,7 +110,6 @@ impl Listener for Progress<'_> {
             record.faults.iter().filter_map(|it| it.combination.clone()).map(Value::from).collect();
         more.extend((!aimed.is_empty()).then(|| ("aimed".to_owned(), aimed.into())));
         more.extend(record.accepted.as_ref().map(|_| ("accepted".to_owned(), true.into())));
-        more.extend(record.advisory.as_ref().map(|it| ("advisory".to_owned(), it.fault.as_str().into())));
         more.extend(self.args.shard.given.map(|_| (MERGE_KEY.to_owned(), reports::json::to_value(record))));
         let lines = self.take_lines(test)?;
         self.lines.insert(lines).write(&test.plan, line, more)

@@ -13,6 +13,7 @@ use search::sweep::pool::StopReason;
 use serde_json::{Value, json};
 
 use super::progress::SavedFiles;
+use service_test::faults::ServiceFaultKind;
 use service_test::results::record::RUN_WARNING;
 use service_test::results::saved::SavedRun;
 use service_test::results::{CrashGroup, FaultCount, Results};
@@ -78,7 +79,6 @@ impl Summary<'_> {
                 counts.repeated
             ),
         };
-        text.extend((counts.filtered > 0).then(|| format!(", {} filtered", counts.filtered)));
         text.extend(
             counts.dead_letters.iter().map(|(topic, count)| format!(", {count} dead-lettered in {topic}")),
         );
@@ -160,6 +160,7 @@ impl Summary<'_> {
         notes.extend(results.coverage.iter().cloned());
         notes.extend(self.misses());
         notes.extend(self.notes_on_faults());
+        notes.extend(self.note_on_unsent_inputs());
         notes.extend(self.notes_on_entries());
         notes.extend((!self.setup.options.has_delivery()).then(|| UNCHECKED.to_owned()));
         notes
@@ -175,6 +176,18 @@ impl Summary<'_> {
                 check.faults[0].kind.name()
             )
         })
+    }
+
+    fn note_on_unsent_inputs(&self) -> Option<String> {
+        let kinds = self.setup.unsent_inputs();
+        let inputs = match kinds[..] {
+            [] => return None,
+            [ServiceFaultKind::Tombstone] => "tombstones",
+            [_] => "aborted inputs",
+            _ => "tombstones, aborted inputs",
+        };
+        let names = Vec::from_iter(kinds.iter().map(|kind| kind.name())).join(",");
+        Some(format!("Not sent: {inputs} (--also {names})."))
     }
 
     fn notes_on_faults(&self) -> Vec<String> {
@@ -224,18 +237,13 @@ impl Summary<'_> {
         });
         let accepted =
             self.accepted_findings().into_iter().map(|(seed, text)| format!("accepted, seed {seed}: {text}"));
-        let advisories = self.advisories().map(|(seed, _, text)| format!("advisory, seed {seed}: {text}"));
-        self.lines().into_iter().chain(accepted).chain(advisories).chain(crashes).chain(habits).collect()
+        self.lines().into_iter().chain(accepted).chain(crashes).chain(habits).collect()
     }
 
     fn qualification(&self) -> Option<String> {
         let Results { basis, counts, .. } = self.results;
         let dead_letters = counts.dead_letters.values().fold(0, |sum: u64, count| sum.saturating_add(*count));
-        let limit = if basis.assumes_stdout {
-            Some("only its printed lines were checked".to_owned())
-        } else if counts.filtered > 0 {
-            Some(format!("{} of {} inputs filtered", counts.filtered, counts.inputs))
-        } else if !counts.dead_letters.is_empty() {
+        let limit = if !counts.dead_letters.is_empty() {
             Some(format!("{dead_letters} of {} inputs dead-lettered", counts.inputs))
         } else {
             basis.count_varies.then(|| "the number of results varies".to_owned())
@@ -249,9 +257,7 @@ impl Summary<'_> {
             .or(basis.needs_equal_partitions.then(|| "only with equally many partitions".to_owned()));
         let accepted = self.results.accepted.len() as u64;
         let accepted = (accepted > 0).then(|| counted(accepted, "accepted finding"));
-        let advisories = self.results.advisories.values().map(|(_, advisory)| advisory.limit.clone());
-        let all: Vec<String> =
-            accepted.into_iter().chain(limit).chain(partitions).chain(crashes).chain(advisories).collect();
+        let all: Vec<String> = accepted.into_iter().chain(limit).chain(partitions).chain(crashes).collect();
         match self.verdict() {
             Verdict::Expectation if self.results.is_untested() => Some("no fault fired".to_owned()),
             Verdict::Undecided if !self.results.missed.is_empty() => {
@@ -342,7 +348,6 @@ impl Summary<'_> {
             "inputs": counts.inputs,
             "missing": counts.missing,
             "repeated": counts.repeated,
-            "filtered": counts.filtered,
             "dead_letters": counts.dead_letters,
             "with_result": counts.results,
             "same_state": self.setup.options.same_state.then_some(counts.same_states),
@@ -362,7 +367,6 @@ impl Summary<'_> {
             "gate": self.is_gate,
             "saved_failures": self.results.saved_failures,
             "accepted": self.accepted_json(),
-            "advisories": self.advisories_json(),
         });
         service_test::json::extend(&mut document, rest);
         document

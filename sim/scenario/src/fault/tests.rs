@@ -161,7 +161,6 @@ fn each_condition_is_valid() {
         Until::Received { client: "billing".into() },
         Until::Reacts { client: "service".into(), reactions: Reaction::ALL.to_vec() },
         Until::NoExit { client: "service".into() },
-        Until::StartsAtMost { client: "service".into(), starts: 3 },
     ];
     assert_parsed(ONE_CLUSTER, conditions.map(|until| Action::Await(until, SECOND)));
 

@@ -95,10 +95,6 @@ pub enum Until {
     NoExit {
         client: String,
     },
-    StartsAtMost {
-        client: String,
-        starts: u32,
-    },
     /// A mirror has copied everything of a flow, such as `dc1->dc2`.
     Mirrored {
         flow: String,
@@ -152,9 +148,6 @@ impl Until {
             }
             Until::NoExit { client } => {
                 json!({ "client": client, "reacts": { "not": Reaction::Exits.name() } })
-            }
-            Until::StartsAtMost { client, starts } => {
-                json!({ "client": client, "starts": { "at_most": starts } })
             }
             Until::Mirrored { flow } => json!({ "mirror": flow, "behind": 0 }),
         }
