@@ -51,7 +51,7 @@ job merge programs
 check broker-kills 10 "checked python" ".ci/server $checked"
 # Three tests repeat a long gate for many services. Here, each takes one of them.
 check services 15 "checked python $databases" "
-  tests/interop/services/run $checked --durations 10 test_{command,exemptions,gate,old_files,targets,verdict,writes}.py \
+  tests/interop/services/run $checked --durations 10 test_{command,exemptions,gate,old_files,recovery,targets,verdict,writes}.py \
     test_kernel.py::test_probes_agree_with_linux \
     -k 'not (test_a_mistake_fails or test_the_lost_leader or test_old_files) or short-flush or west or (test_old_files and rejected-write)'"
 check programs 10 "checked $languages $databases" \

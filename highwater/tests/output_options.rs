@@ -47,7 +47,7 @@ const COMMANDS: [(&str, &str); 15] = [
     ("run", "run a.json --seed 1 {}"),
     ("shrink", "shrink a.json --seed 1 --jobs 1 {}"),
     ("sweep", "sweep a.json --seeds 1..1 --jobs 1 {}"),
-    ("test", "test --from a --jobs 1 {} -- sh -c 'echo broken; exit 3'"),
+    ("test", "test --from a --to b --jobs 1 {} -- sh -c 'echo broken; exit 3'"),
     ("up", "up --port 0 --exit-with-parent {}"),
 ];
 
@@ -333,7 +333,7 @@ fn an_edited_file_under_a_chosen_name_stays() {
     ];
     if cfg!(target_os = "linux") {
         uses.push((
-            "test --from a --seeds 1..1 --jobs 1 -- sh -c 'echo broken; exit 3'",
+            "test --from a --to b --seeds 1..1 --jobs 1 -- sh -c 'echo broken; exit 3'",
             "sh-seed-1",
             "json",
         ));

@@ -14,7 +14,7 @@ fn highwater(dir: &Path, words: &str, last: &[&str]) -> Output {
 #[test]
 fn a_missing_command_is_one_error_and_leaves_no_scenario() {
     let dir = TempDir::new().unwrap();
-    let output = highwater(dir.path(), "test --from a --json -- ./missing", &[]);
+    let output = highwater(dir.path(), "test --from a --to b --json -- ./missing", &[]);
     let error = String::from_utf8(output.stderr).unwrap();
     assert_eq!((output.status.code(), output.stdout.len()), (Some(2), 0), "{error}");
     assert_eq!(error.matches("error:").count(), 1, "{error}");
@@ -26,7 +26,7 @@ fn a_missing_command_is_one_error_and_leaves_no_scenario() {
 fn a_missing_script_or_file_is_one_error_and_leaves_no_scenario() {
     for command in ["sh missing.sh", "env A=b sh ./src/missing.sh --fast", "cat missing.conf"] {
         let dir = TempDir::new().unwrap();
-        let output = highwater(dir.path(), &format!("test --from a --jobs 1 -- {command}"), &[]);
+        let output = highwater(dir.path(), &format!("test --from a --to b --jobs 1 -- {command}"), &[]);
         let error = String::from_utf8(output.stderr).unwrap();
         assert_eq!((output.status.code(), output.stdout.len()), (Some(2), 0), "{error}");
         assert_eq!(error.matches("cannot find \"").count(), 1, "{error}");
@@ -136,8 +136,12 @@ fn the_command_line_overrides_the_options_file() {
             "read from",
         ),
         ("-- ./fixed", "--from a --to b --to c --env A=1 --env B=2 --skip pause -- ./fixed", "read from"),
-        ("--from x -- ./fixed", "--from x -- ./fixed", "not read"),
-        ("--options other.args --from x -- ./fixed", "--rate 7 --from x -- ./fixed", "other.args"),
+        ("--from x --to y -- ./fixed", "--from x --to y -- ./fixed", "not read"),
+        (
+            "--options other.args --from x --to y -- ./fixed",
+            "--rate 7 --from x --to y -- ./fixed",
+            "other.args",
+        ),
     ] {
         let output = highwater(dir.path(), &format!("test --print 12 {given}"), &[]);
         assert!(

@@ -88,15 +88,19 @@ fn a_saved_failure_takes_its_values_from_the_options_or_the_environment() {
 fn a_test_names_the_values_that_a_repetition_would_change() {
     let project = Project::with(&[]);
     project.write("service.sh", SERVICE);
-    project.write("highwater.args", "--from in --jobs 1 --env MODE=safe --env PIN=x7Qz -- sh service.sh");
+    project.write(
+        "highwater.args",
+        "--from in --to out --jobs 1 --env MODE=safe --env PIN=x7Qz -- sh service.sh",
+    );
     project.highwater("test --env MODE=buggy").assert(1, &["put HIGHWATER_ENV_MODE=… before the command"]);
 }
 
 #[test]
 fn a_value_does_not_hide_that_a_file_is_missing() {
     let project = Project::with(&[]);
-    let printed = project
-        .highwater("test --from in --jobs 1 --env REASON=directory --env FILE=gone.conf -- cat gone.conf");
+    let printed = project.highwater(
+        "test --from in --to out --jobs 1 --env REASON=directory --env FILE=gone.conf -- cat gone.conf",
+    );
     printed.assert(2, &["cannot find \"[hidden]\""]);
     assert!(!printed.text().contains("gone.conf"), "{printed:#?}");
 }

@@ -1,4 +1,4 @@
-"""The run without faults as the reference of `highwater test`."""
+"""The contract that the user states, and the run without faults that can only tighten it."""
 
 import json
 import pathlib
@@ -58,15 +58,15 @@ def check(highwater: Callable[..., subprocess.CompletedProcess[str]], tmp_path: 
     return run
 
 
-def test_results_are_found_with_one_run_despite_logs_and_a_slow_start(check: Check) -> None:
-    test = check(0, "--faults lost-ack --env START=30", "print(order); send('invoices')")
+def test_one_run_suffices_despite_logs_and_a_slow_start(check: Check) -> None:
+    test = check(0, "--to invoices --faults lost-ack --env START=30", "print(order); send('invoices')")
     assert (test["to"], test["reference"]["runs"]) == (["invoices"], 1)
     assert test["faults"] == {"lost-ack": {"tried": 1, "fired": 1}}
 
 
-def test_printed_lines_pass_with_a_qualification(check: Check) -> None:
-    test = check(0, "", "print(order)")
-    assert test["stdout_assumed"] and "--to" in test["notes"][0]
+def test_a_log_line_is_not_taken_for_a_result(highwater: Callable[..., subprocess.CompletedProcess[str]]) -> None:
+    done = highwater("test", "--from", "orders", "--", "cat")
+    assert done.returncode == 2 and "--to TOPIC" in done.stderr
 
 
 def test_the_loss_of_a_second_result_is_found(check: Check) -> None:
@@ -74,19 +74,42 @@ def test_the_loss_of_a_second_result_is_found(check: Check) -> None:
     assert test["last"]["faults"] == ["kill-after-commit"]
 
 
-def test_a_filter_that_begins_beyond_the_first_run_passes_with_any_jobs(check: Check) -> None:
-    options = "--to invoices --faults restart --seeds 1..2"
-    one, two = (check(0, f"{options} --jobs {jobs}", "if n < 70 or n % 2: send('invoices')") for jobs in (1, 2))
-    assert one == two and one["filtered"] > 0
+@pytest.mark.parametrize("guarantee", ["at-least-once", "at-most-once"])
+def test_a_filter_fails_until_the_printed_option_declares_it(check: Check, guarantee: str) -> None:
+    options = f"--to invoices --guarantee {guarantee}"
+    code = "if key in (b'k0', b'k1'): send('invoices')"
+    last = check(3 if guarantee == "at-least-once" else 1, options, code)["last"]
+    assert not last.get("faults")
+
+    option = last["why"][last["why"].index("--only") :].splitlines()[0]
+    assert option == """--only '"key":("k0"|"k1")'"""
+    assert check(0, f"{options} {option} --faults lost-ack", code)["inputs"] > 0
 
 
-def test_a_filter_does_not_hide_a_loss(check: Check) -> None:
-    assert check(3, f"--to invoices {KILL}", "", "if n % 5: send('invoices')")["last"]["faults"] == ["kill-after-commit"]
+def test_a_filter_that_begins_beyond_the_first_run_fails_without_faults(check: Check) -> None:
+    last = check(3, "--to invoices --faults restart", "if n < 70 or n % 2: send('invoices')")["last"]
+    assert not last.get("faults") and "--only" in last["why"]
+
+
+def test_a_declared_filter_does_not_hide_a_loss(check: Check) -> None:
+    test = check(3, f"--to invoices --only 'k[1-9]' {KILL}", "", "if key != b'k0': send('invoices')")
+    assert test["last"]["faults"] == ["kill-after-commit"]
+
+
+def test_another_topic_is_no_sink_until_it_is_named(check: Check) -> None:
+    code = "send('a' if n % 4 else 'errors')"
+    assert "--to errors" in check(3, "--to a", code)["last"]["why"]
+    assert check(0, "--to a --to errors", code)["with_result"]["errors"] > 0
+
+
+def test_each_sink_needs_results(check: Check) -> None:
+    assert "nothing in receipts" in check(1, "--to a --to receipts", "send('a')")["last"]["why"]
+    assert "nothing in --results" in check(1, "--to a --results true", "send('a')")["last"]["why"]
 
 
 @pytest.mark.parametrize("code", ["send(random.choice('ab'))", "for _ in range(random.randint(1, 3)): send('a')"])
 def test_chance_is_no_false_alarm(check: Check, code: str) -> None:
-    assert check(0, f"--to a {KILL}", code)["filtered"] == 0
+    assert check(0, f"--to a {KILL}", code)["missing"] == 0
 
 
 @pytest.mark.parametrize(
@@ -95,7 +118,7 @@ def test_chance_is_no_false_alarm(check: Check, code: str) -> None:
 )
 def test_a_loss_without_faults_is_no_filter(check: Check, code: str) -> None:
     last = check(3, "--to a", code)["last"]
-    assert not last.get("faults") and "not filtered" in last["why"]
+    assert not last.get("faults") and "has no result" in last["why"]
 
 
 def test_starting_at_the_end_fails_unless_it_is_accepted(check: Check) -> None:
@@ -104,15 +127,21 @@ def test_starting_at_the_end_fails_unless_it_is_accepted(check: Check) -> None:
     assert "--warm-up" in check(0, f"{options} --warm-up", "send('a')")["notes"][0]
 
 
-def test_dead_letters_are_counted_but_do_not_suffice(check: Check) -> None:
+def test_dead_letters_without_faults_must_be_declared_and_do_not_suffice(check: Check) -> None:
     options = "--to a --dead-letters parked"
-    assert check(0, options, "send('a' if n % 4 else 'parked')")["dead_letters"]["parked"] > 0
+    code = "send('parked' if key == b'k0' else 'a')"
+    assert """--invalid '"key":"k0"'""" in check(1, options, code)["last"]["why"]
+    assert check(0, f"{options} --invalid k0", code)["dead_letters"]["parked"] > 0
+    assert "matches the value of no input" in check(1, f"{options} --invalid k99", "send('a')")["last"]["why"]
+
     why = check(1, options, "print('ERROR no customer'); send('parked')")["last"]["why"]
     assert "dead letter in parked" in why and "ERROR no customer" in why
 
 
-def test_a_topic_does_not_make_up_for_a_command_without_results(check: Check) -> None:
-    assert "nothing in --results" in check(1, "--results true", "send('audit')")["last"]["why"]
+def test_the_dead_letter_of_an_invalid_input_must_not_be_lost(check: Check) -> None:
+    options = f"--to a --dead-letters parked --invalid k0 {KILL} --rate 20"
+    test = check(3, options, "if key != b'k0': send('a')", "if key == b'k0': send('parked')")
+    assert test["last"]["faults"] == ["kill-after-commit"]
 
 
 def test_same_state(check: Check) -> None:

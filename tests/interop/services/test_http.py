@@ -73,7 +73,7 @@ def test_calls_as_results(highwater: Highwater, scheme: str, mode: str, options:
         ("--from a --response-id json:id", "--response-id"),
         ("--from a --to https://pay.test", "without TLS"),
         ("--from a --stub 'pay.test 600'", "200 to 599"),
-        ("--from a --faults slow-stub", "needs --stub"),
+        ("--from a --to b --faults slow-stub", "needs --stub"),
     ],
 )
 def test_refusals(highwater: Highwater, tmp_path: pathlib.Path, options: str, phrase: str) -> None:

@@ -11,12 +11,17 @@ import pytest
 
 # Counts the orders of each key. Its arguments name its mistakes and its habits.
 SERVICE = """
-import json, os, signal, socket, sys
+import fcntl, json, os, signal, socket, sys
 from confluent_kafka import Consumer, Producer
 
 has = sys.argv.__contains__
 instance = os.environ["HIGHWATER_INSTANCE"]
 kafka = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+if has("needs-first") and instance != "1":
+    sys.exit("this is not the first instance")
+if has("locks"):
+    lock = open("lock", "w")
+    fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
 consumer = Consumer({
     **kafka, "group.id": instance if has("own-group") else "g", "auto.offset.reset": "earliest",
     "enable.auto.commit": False, "isolation.level": "read_uncommitted", "session.timeout.ms": 6000,
@@ -43,6 +48,10 @@ while not stopping:
     if message.value() is None and not has("parses-null"):
         counts.pop(message.key(), None)
         producer.produce("invoices", None, message.key(), headers=message.headers())
+        continue
+
+    if has("only-first-works") and instance != "1":
+        consumer.commit(message)
         continue
 
     result = {"order": json.loads(message.value())["id"], "signed": socket.gethostname()}
@@ -77,7 +86,7 @@ def gate(highwater: Highwater, tmp_path: pathlib.Path) -> Gate:
 
 
 def skip_all_but(gate: Gate, *kept: str) -> str:
-    """Returns options that select these faults without naming them, which would make them count."""
+    """Returns options that select these faults without naming them, so that they are defaults."""
     faults = gate(0, "--seeds 1")["test"]["faults"]
     return "--skip " + ",".join(name for name in faults if name not in kept)
 
@@ -99,8 +108,7 @@ def test_a_tombstone_needs_no_result_and_deletes_the_state_of_no_input(gate: Gat
 
 def test_instances_with_one_id_fail_without_faults(gate: Gate) -> None:
     assert "shared-id" in findings(gate(3, "--instances 2", "shared-transactions"))
-    # These instances fence each other so fast that a loop of crashes ends the run.
-    assert "same group.instance.id" in gate(1, "--instances 2", "static-id")["runs"][0]["why"]
+    assert "shared-id" in findings(gate(3, "--instances 2", "static-id"))
 
 
 def test_instances_that_do_the_same_work_get_a_warning(gate: Gate) -> None:
@@ -108,29 +116,29 @@ def test_instances_that_do_the_same_work_get_a_warning(gate: Gate) -> None:
     assert "same-work" in [warning["name"] for warning in gate(0, "--faults second-instance", "own-group")["warnings"]]
 
 
-def test_an_advisory_fails_only_as_a_kept_failure(gate: Gate, tmp_path: pathlib.Path) -> None:
-    options = skip_all_but(gate, "tombstone", "second-instance") + " --fail-on-crash --junit junit.xml"
-    habits = "parses-null shared-transactions"
-    test = gate(0, options, habits)["test"]
-    second, tombstone = test["advisories"]
-    assert (test["status"], test["missing"], test["crashes"]) == ("pass", 0, [])
-    assert "NoneType" in tombstone["reason"] and "transactional.id" in second["reason"]
-    junit = (tmp_path / "junit.xml").read_text()
-    assert "only with one instance" in junit and "not with tombstones" in junit and "<failure" not in junit
+def test_a_loss_beside_a_second_instance_fails_unless_it_is_accepted(gate: Gate, tmp_path: pathlib.Path) -> None:
+    options = skip_all_but(gate, "second-instance")
+    document = gate(3, options, "only-first-works")
+    assert document["test"]["missing"] > 0 and "--skip second-instance" in document["runs"][0]["why"]
 
-    accepted = tmp_path / "highwater-accepted.json"
-    entries = [json.loads(entry) | {"reason": "By design."} for entry in second["entries"] + tombstone["entries"]]
-    accepted.write_text(json.dumps(entries))
-    assert gate(0, options, habits)["test"]["advisories"] == []
-
-    accepted.unlink()
-    [saved] = tmp_path.glob("billing-seed-*.json")
-    (tmp_path / "highwater-failures").mkdir()
-    saved.rename(tmp_path / "highwater-failures" / saved.name)
-    assert gate(3, options, habits)["test"]["saved"][0]["same_failure"]
+    entries = [json.loads(entry) | {"reason": "By design."} for entry in document["test"]["saved"][0]["entries"]]
+    (tmp_path / "highwater-accepted.json").write_text(json.dumps(entries))
+    assert gate(0, options, "only-first-works")["test"]["accepted"][0]["state"] == "occurred"
 
 
-def test_a_state_may_hold_offsets(gate: Gate) -> None:
-    options = skip_all_but(gate, "offset-gaps") + " --same-state"
-    assert [advisory["fault"] for advisory in gate(0, options, "offsets")["test"]["advisories"]] == ["offset-gaps"]
+def test_a_second_instance_may_exit_only_until_the_first_is_gone(gate: Gate) -> None:
+    assert gate(0, "--faults second-instance", "locks")["test"]["missing"] == 0
+    [saved] = gate(3, "--faults second-instance", "needs-first")["test"]["saved"]
+    assert saved["details"] == ["a second instance of the program replaces the first"]
+
+
+def test_tombstones_are_sent_only_on_request(gate: Gate) -> None:
+    options = skip_all_but(gate, "lost-ack")
+    assert any(note.startswith("Not sent: tombstones") for note in gate(0, options, "parses-null")["test"]["notes"])
+    assert "NoneType" in gate(1, f"{options} --also tombstone", "parses-null")["runs"][-1]["why"]
+
+
+def test_a_state_that_holds_offsets_fails_with_advice(gate: Gate) -> None:
+    options = "--same-state --faults offset-gaps"
+    assert "--skip offset-gaps" in gate(3, options, "offsets")["runs"][0]["why"]
     gate(3, options, "consecutive")

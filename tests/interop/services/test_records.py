@@ -52,7 +52,7 @@ def handle(record, value):
         assert uuid.UUID(value["id"]).version == 4
         producer.produce("invoices", value["id"].upper())
 """
-    status, output = run(highwater, tmp_path, options + " --only .", code)
+    status, output = run(highwater, tmp_path, options, code)
     assert status == 0 and "crashed" not in output, output
 
 
@@ -62,7 +62,7 @@ def handle(record, order):
     if order["id"] != 7100013:
         print(record.offset(), order["id"], order["id"] - 1, "paid", sep="|")
 """
-    status, output = run(highwater, tmp_path, """--to stdout --only . --value '{"id":{number}}'""", code)
+    status, output = run(highwater, tmp_path, """--to stdout --value '{"id":{number}}'""", code)
     assert status == 3 and "shop-13 (id 7100013)" in output, output
 
 

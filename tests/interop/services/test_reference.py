@@ -82,11 +82,6 @@ def handle(order, message):
         except OSError:
             time.sleep(min(2 ** attempt, 300))
 """
-FILTER = """
-def handle(order, message):
-    if order["key"] != "k0":
-        send("invoices", order)
-"""
 OWN_INPUT = """
 def handle(order, message):
     if order.get("amount") == 3:
@@ -142,10 +137,11 @@ def test_an_ignored_field_may_differ(highwater: Highwater) -> None:
     assert code == 0 and "compared with those runs: id." in text and "sum had no effect" in text, text
 
 
-def test_times_uuids_offsets_and_attempts_are_not_compared(
-    highwater: Highwater,
-) -> None:
+def test_times_uuids_and_offsets_are_not_compared_but_no_name_is_exempt(highwater: Highwater) -> None:
     code, text = check(highwater, METADATA)
+    assert code == 3 and "--ignore-field attempts" in text, text
+
+    code, text = check(highwater, METADATA, "--ignore-field", "attempts")
     assert code == 0 and "compared with those runs: id, total." in text, text
 
 
@@ -158,7 +154,7 @@ def test_a_breaker_that_never_closes_fails(highwater: Highwater) -> None:
 
 
 def test_the_usual_dead_letters_do_not_excuse_the_others(highwater: Highwater) -> None:
-    code, text = check(highwater, breaker("1e9", 'order["key"] == "k0"'), "--within", "10s")
+    code, text = check(highwater, breaker("1e9", 'order["key"] == "k0"'), "--within", "10s", "--invalid", "k0")
     assert code == 3 and "Without faults, it goes to invoices." in text, text
 
 
@@ -167,15 +163,8 @@ def test_a_breaker_that_closes_after_30_seconds_passes(highwater: Highwater) -> 
     assert code == 0 and "dead-lettered" in text, text
 
 
-def test_a_filter_with_a_cycle_needs_no_longer_reference(highwater: Highwater) -> None:
-    code, text = check(highwater, FILTER, "--json", fault="pause")
-    test = json.loads(text)["test"]
-    assert code == 0 and test["inputs"] > 2 * test["reference"]["inputs"], text
-    assert test["reference"]["runs"] == 2, text
-
-
 def test_an_input_that_the_program_wrote_is_quoted(highwater: Highwater) -> None:
-    code, text = check(highwater, OWN_INPUT, "--only", ".", "--within", "5s")
+    code, text = check(highwater, OWN_INPUT, "--within", "5s")
     assert code == 3 and 'This input was written by python3, with the value "{"note": "see shop-9999"}"' in text, text
 
 

@@ -3,7 +3,7 @@
 use scenario::Duration;
 use scenario::condition::Reaction;
 use scenario::fault::{Action, Fault, Hosts, InterceptRule, Lookups, RequestAction, Times, Until};
-use wire::ErrorCode;
+use wire::{ApiKey, ErrorCode};
 use world::disk::Unsynced;
 use world::intercept::Api;
 
@@ -27,7 +27,10 @@ const RELAY_TIME: Duration = Duration::from_secs(7);
 const LONGEST_GATHERING: f64 = 5.0;
 /// A commit counts as early once its result has been missing for a second.
 const PROBE_SECONDS: f64 = 2.0;
+/// The time for which all brokers know that they are fenced.
+const ALL_FENCED: Duration = Duration::from_secs(2);
 
+const HEARTBEATS: &str = "heartbeats";
 const REBALANCE: &str = "rebalance";
 const GATHERING: &str = "gathering";
 
@@ -280,12 +283,24 @@ impl FaultWriter<'_> {
             (Frozen, Target::Dependency(_)) | (Unreachable | UnknownHost, _) => {
                 self.push(self.host_fault(fault.outcome, victim).repair())
             }
+            (Isolated, Target::Controller) => self.reconnect_controller(victim),
             (Frozen | Isolated, _) => {
                 self.push(self.host_fault(fault.outcome, victim).repair());
                 self.await_brokers_in_sync();
             }
             _ => {}
         }
+    }
+
+    /// The controller has fenced all brokers. If they learn of that before their next heartbeat arrives, their Metadata
+    /// lists no broker. That is a race, so the heartbeats are held back.
+    fn reconnect_controller(&mut self, controller: Hosts) {
+        let hold = InterceptRule::next(ApiKey::BrokerHeartbeat.name(), "brokers", RequestAction::Hold);
+        self.intercept(HEARTBEATS, InterceptRule { times: Times::Always, ..hold });
+        self.push(self.host_fault(Outcome::Isolated, controller).repair());
+        self.wait(ALL_FENCED);
+        self.release(HEARTBEATS);
+        self.await_brokers_in_sync();
     }
 
     /// Returns the process that a target is, or that has got the request which its intercept has hit.

@@ -12,13 +12,18 @@ use crate::cli::sweep::MERGE_KEY;
 use service_test::results::record::RunRecord;
 
 /// Returns the runs of all files in the order of their seeds. An error is a complete message.
-pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord)>, String> {
+pub fn read(plan: &Plan, promise: &str, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord)>, String> {
     let mut runs: BTreeMap<u64, (RunSummary, RunRecord)> = BTreeMap::new();
     let (mut shards, mut build, mut conflict) = (BTreeSet::new(), None, None);
     for path in files {
         let result = merge::read(plan, path, |line, json| {
-            let record: RunRecord = serde_json::from_value(json[MERGE_KEY].clone())
+            let mut record: RunRecord = serde_json::from_value(json[MERGE_KEY].clone())
                 .map_err(|_| BadLine::Invalid(LineError::MissingKey(MERGE_KEY)))?;
+            // Lines of 80572587 can have a failure that did not count then.
+            let advisory = &json[MERGE_KEY]["advisory"];
+            if let Some((fault, reason)) = advisory["fault"].as_str().zip(advisory["reason"].as_str()) {
+                record.warnings.push((fault.to_owned(), reason.to_owned()));
+            }
             shards.insert(record.shard);
             merge::check_build(&mut build, json)?;
             // A run without faults has a line only if it has failed, and its seed may be that of another shard.
@@ -36,6 +41,15 @@ pub fn read(plan: &Plan, files: &[PathBuf]) -> Result<Vec<(RunSummary, RunRecord
         result.map_err(|error| {
             input::refusal(path, Expected::SweepLines).unwrap_or_else(|| error.to_string())
         })?;
+    }
+    if let Some(other) =
+        runs.values().filter_map(|(_, it)| it.basis.as_ref()).find(|it| it.promise != promise)
+    {
+        return Err(format!(
+            "error: these files are of a test of \"{}\", but the options describe \"{promise}\"\n  = help: give the \
+             options that the shards had, and name each sink",
+            account::plain::sanitize_line(&other.promise)
+        ));
     }
     check_shards(&shards, plan)?;
     match conflict {

@@ -154,7 +154,11 @@ fn read_team_files(args: &TestArgs, test: &mut Test) -> Result<(), String> {
 }
 
 fn merge(args: &TestArgs, test: &mut Test, progress: &mut Progress<'_>) -> Result<StopReason, String> {
-    for (line, record) in merge::read(&test.plan, &args.merge)? {
+    // Another release writes another scenario for the same options, so only the contract can be compared.
+    if let Some(fingerprint) = search::sweep::merge::foreign_fingerprint(&args.merge, &record::build()) {
+        test.plan.fingerprint = fingerprint;
+    }
+    for (line, record) in merge::read(&test.plan, &test.setup.promise(), &args.merge)? {
         test.add(&line, record, progress)?;
     }
     Ok(if args.seeds.budget.is_some() { StopReason::OutOfTime } else { StopReason::Done })

@@ -148,6 +148,16 @@ pub fn has_fingerprint(files: &[PathBuf], fingerprint: &str) -> bool {
     is_found
 }
 
+/// Returns the fingerprint in these files, if a build other than `own_build` has written them.
+pub fn foreign_fingerprint(files: &[PathBuf], own_build: &str) -> Option<String> {
+    let mut first: Option<Value> = None;
+    let _ = read_lines(files.iter().find(|path| path.is_file())?, |line| {
+        first = first.take().or_else(|| serde_json::from_str(line).ok());
+        Ok(())
+    });
+    Some(first.filter(|line| line["build"] != own_build)?["of"].as_str()?.to_owned())
+}
+
 /// Passes each run of a file to `on_run`, with its whole line.
 pub fn read(
     plan: &Plan,
