@@ -17,7 +17,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use scenario::load;
-use sim::runner::{RunOptions, run};
+use sim::runner::{Setup, run};
 
 use allocator as _;
 
@@ -84,7 +84,7 @@ fn peak_mib() -> f64 {
 fn child(seed: u64, path: &str, variant: Option<&str>) {
     let file = load(&scenarios().join(path)).expect("the benchmark scenario loads");
     let scenario = file.variant(variant).expect("the variant exists");
-    let options = RunOptions::of_seed(seed);
+    let options = Setup::of_seed(seed);
     let start = cpu_time::ProcessTime::now();
     let report = run(&scenario, &options).expect("the scenario runs").report;
     let cpu_time = start.elapsed();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use scenario::ScenarioFile;
 use search::shrink::{FailedRun, Limits, Shrunk, ShrunkFile, Target};
-use sim::runner::{self, CustomInvariant, Outcome, RunOptions};
+use sim::runner::{self, Addons, Outcome, Setup};
 
 use crate::seeds::SeedNote;
 use crate::write::{self, Kind, Output, Readers, Unwritable};
@@ -25,7 +25,7 @@ pub(crate) struct Prepared {
     pub variant: Option<String>,
     /// These include the overrides that enable mutants.
     pub overrides: Vec<String>,
-    pub invariants: Vec<CustomInvariant>,
+    pub addons: Addons,
     /// The parts of the command line before and after `--seed`.
     pub program: String,
     pub arguments: String,
@@ -34,17 +34,17 @@ pub(crate) struct Prepared {
 impl Prepared {
     /// Returns true if `highwater run` can repeat a run, because the scenario needs no Rust code.
     pub(crate) fn has_command(&self) -> bool {
-        self.scenario.functions.is_empty() && self.invariants.is_empty()
+        self.scenario.functions.is_empty() && self.addons.invariants.is_empty()
     }
 
     /// Runs once, without the further runs that explain violations.
     pub(crate) fn unexplained_report(&self, seed: u64) -> Result<account::RunReport, Error> {
-        Ok(self.simulate(&self.options(seed))?.report)
+        Ok(self.simulate(&self.setup(seed))?.report)
     }
 
     pub(crate) fn report(self: &Arc<Self>, seed: u64) -> Result<Report, Error> {
-        let options = self.options(seed);
-        let outcome = self.explain(&options, self.simulate(&options)?)?;
+        let setup = self.setup(seed);
+        let outcome = self.explain(&setup, self.simulate(&setup)?)?;
         Ok(Report::new(outcome.report).with_page_source(self))
     }
 
@@ -60,10 +60,10 @@ impl Prepared {
                 Error { message, ..error }
             };
 
-            let options = self.options(seed);
-            let outcome = self.simulate(&options).map_err(with_note)?;
+            let setup = self.setup(seed);
+            let outcome = self.simulate(&setup).map_err(with_note)?;
             if seed == last || outcome.report.verdict != account::Verdict::Pass {
-                let outcome = self.explain(&options, outcome).map_err(with_note)?;
+                let outcome = self.explain(&setup, outcome).map_err(with_note)?;
                 return Ok(Report::new(outcome.report).with_page_source(self).with_seed_note());
             }
         }
@@ -98,8 +98,8 @@ impl Prepared {
     /// Repeats a run with a film, and writes its page.
     pub(crate) fn write_page(&self, report: &Report, path: &Path) -> Result<(), Error> {
         create_folder_of(path)?;
-        let options = RunOptions { film: true, ..self.options(report.seed()) };
-        let mut outcome = self.explain(&options, self.repeat(report, &options)?)?;
+        let setup = self.setup(report.seed()).filmed();
+        let mut outcome = self.explain(&setup, self.repeat(report, &setup)?)?;
 
         let page = film::render_page(&self.scenario, &self.file.text, &self.overrides, &mut outcome)
             .map_err(|message| Error::new(ErrorKind::Internal, message))?;
@@ -122,16 +122,11 @@ impl Prepared {
             )));
         }
         create_folder_of(path)?;
-        self.repeat(report, &self.options(seed))?;
+        self.repeat(report, &self.setup(seed))?;
 
         let document =
             self.file.document(self.variant.as_deref(), &self.overrides).map_err(Error::from_options)?;
-        let target = Target {
-            program_host: self.file.program_host.clone(),
-            functions: self.scenario.functions.clone(),
-            invariants: self.invariants.clone(),
-            ..Target::of_seed(seed)
-        };
+        let target = Target { seed, addons: self.addons.clone(), functions: self.scenario.functions.clone() };
         let run =
             FailedRun { name: &self.file.name, document: &document, target, reproduce: report.command() };
         let limits = Limits { seconds: budget.as_secs_f64(), jobs: 0 };
@@ -143,8 +138,8 @@ impl Prepared {
     }
 
     /// Simulates a run again. Fails if it differs, since its page or its small scenario would show another run.
-    fn repeat(&self, report: &Report, options: &RunOptions) -> Result<Outcome, Error> {
-        let outcome = self.simulate(options)?;
+    fn repeat(&self, report: &Report, setup: &Setup) -> Result<Outcome, Error> {
+        let outcome = self.simulate(setup)?;
         let passed = outcome.report.verdict == account::Verdict::Pass;
         if outcome.report.digest != report.digest() || passed != report.passed() {
             let help = "your code must follow the rules under \"Keep runs repeatable\" in docs/library.md";
@@ -154,22 +149,22 @@ impl Prepared {
         Ok(outcome)
     }
 
-    fn simulate(&self, options: &RunOptions) -> Result<Outcome, Error> {
-        runner::run(&self.scenario, options).map_err(|error| Error::from_run(&error, &options.reproduce))
+    fn simulate(&self, setup: &Setup) -> Result<Outcome, Error> {
+        runner::run(&self.scenario, setup).map_err(|error| Error::from_run(&error, &setup.reproduce))
     }
 
-    fn explain(&self, options: &RunOptions, mut outcome: Outcome) -> Result<Outcome, Error> {
-        search::investigate(&self.scenario, options, &mut outcome, search::Effort::Budgeted)
-            .map_err(|error| Error::from_run(&error, &options.reproduce))?;
+    fn explain(&self, setup: &Setup, mut outcome: Outcome) -> Result<Outcome, Error> {
+        search::investigate(&self.scenario, setup, &mut outcome, search::Effort::Budgeted)
+            .map_err(|error| Error::from_run(&error, &setup.reproduce))?;
         Ok(outcome)
     }
 
-    fn options(&self, seed: u64) -> RunOptions {
+    fn setup(&self, seed: u64) -> Setup {
         let reproduce = match self.has_command() {
             true => format!("{} --seed {seed}{}", self.program, self.arguments),
             false => format!("scenario.seed({seed}).run()"),
         };
-        RunOptions { reproduce, invariants: self.invariants.clone(), ..RunOptions::of_seed(seed) }
+        Setup { reproduce, ..Setup::new(seed, &self.addons) }
     }
 }
 

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scenario::ScenarioFile;
-use scenario::program::ProgramHost;
 use scenario::text::{quote_argument, quote_path};
 use serde_json::Value;
-use sim::runner::CustomInvariant;
+use sim::runner::{Addons, CustomInvariant};
+use world::program::ProgramHost;
 use world::program::function::Function;
 
 use crate::function::{self, Context};
@@ -42,6 +42,8 @@ pub struct Scenario {
     variant: Option<String>,
     overrides: Vec<String>,
     mutants: Vec<String>,
+    /// The permission to run programs.
+    host: Option<Arc<ProgramHost>>,
     functions: BTreeMap<String, Function>,
     invariants: Vec<CustomInvariant>,
 }
@@ -84,6 +86,7 @@ impl Scenario {
             variant: None,
             overrides: Vec::new(),
             mutants: Vec::new(),
+            host: None,
             functions: BTreeMap::new(),
             invariants: Vec::new(),
         }
@@ -133,8 +136,7 @@ impl Scenario {
     /// `highwater` is the path of the `highwater` executable, of the same version as this library, which supervises them.
     #[must_use]
     pub fn allow_programs(mut self, highwater: impl AsRef<Path>) -> Scenario {
-        let host = ProgramHost::new(highwater.as_ref(), &self.file.dir());
-        Arc::make_mut(&mut self.file).program_host = Some(Arc::new(host));
+        self.host = Some(Arc::new(programs::host(highwater.as_ref(), &self.file.dir())));
         self
     }
 
@@ -239,9 +241,10 @@ impl Scenario {
         let mut small = Scenario::new(file, Some(quote_path(path))).seed(report.seed());
         small.functions.clone_from(&self.functions);
         small.invariants.clone_from(&self.invariants);
-        if let Some(host) = &self.file.program_host {
-            small = small.allow_programs(&host.supervisor.executable);
-        }
+        small.host = self
+            .host
+            .as_ref()
+            .map(|host| Arc::new(ProgramHost::new(host.launcher.clone(), &small.file.dir())));
         Ok(ShrunkScenario::new(small, path, &shrunk, &saved.shows))
     }
 
@@ -274,8 +277,10 @@ impl Scenario {
         #[cfg(madsim)]
         check_threads_allowed()?;
 
+        let addons = Addons { invariants: self.invariants.clone(), ..programs::addons(self.host.clone()) };
+        let file = addons.with_secrets(ScenarioFile::clone(&self.file));
         let variant = self.variant.as_deref();
-        let (mut scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
+        let (mut scenario, overrides) = source::apply(&file, variant, &self.overrides, &self.mutants)?;
         scenario.functions.extend(self.functions.clone());
         let (program, arguments) = if let Some(argument) = &self.argument {
             (
@@ -287,7 +292,7 @@ impl Scenario {
             let document = self.file.document(variant, &overrides).map_err(Error::from_options)?.to_string();
             (source::command_with_document(&scenario.secrets.hide(&document)), String::new())
         };
-        scenario.check_programs_allowed().map_err(|refusal| {
+        addons.check_allowed(&scenario).map_err(|refusal| {
             let help = refusal.help("if you trust them, call `Scenario::allow_programs`");
             Error::new(ErrorKind::Invalid, format!("error: {refusal}\n  = help: {help}"))
         })?;
@@ -299,14 +304,14 @@ impl Scenario {
             let message = format!("error: the scenario has no function {name:?}\n  = help: {help}");
             return Err(Error::new(ErrorKind::Invalid, message));
         }
-        let arguments = arguments + scenario.allow_flag();
+        let arguments = arguments + addons.allow_flag(&scenario);
         self.check_invariant_names(&scenario)?;
         Ok(Arc::new(Prepared {
             scenario,
             file: self.file.clone(),
             variant: self.variant.clone(),
             overrides,
-            invariants: self.invariants.clone(),
+            addons,
             program,
             arguments,
         }))

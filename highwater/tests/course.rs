@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use account::Verdict;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn exercises() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/course");
@@ -18,7 +18,7 @@ fn exercises() -> Vec<PathBuf> {
 fn verdict(path: &Path, text: String, seed: u64) -> (Verdict, Option<String>) {
     let file = scenario::parse(path, text).unwrap_or_else(|e| panic!("{e}"));
     let file = file.variant(None).expect("the base variant is valid");
-    let report = runner::run(&file, &RunOptions::of_seed(seed)).expect("the scenario runs").report;
+    let report = runner::run(&file, &Setup::of_seed(seed)).expect("the scenario runs").report;
     (report.verdict, report.reason)
 }
 

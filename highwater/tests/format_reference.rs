@@ -8,7 +8,7 @@ use scenario::format::{CLIENT_KINDS, SCENARIO};
 use scenario::schema::{Field, Object, Schema};
 use scenario::{LoadError, SUBJECTS, Scenario, ScenarioFile, VERBS};
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::docs::regex;
 
@@ -84,7 +84,7 @@ fn model(document: &Value) -> Option<Scenario> {
 /// Runs a scenario, unless it needs programs.
 fn run(scenario: &Scenario) -> Option<RunReport> {
     let has_programs = scenario.programs().next().is_some();
-    (!has_programs).then(|| runner::run(scenario, &RunOptions::of_seed(1)).expect("the scenario runs").report)
+    (!has_programs).then(|| runner::run(scenario, &Setup::of_seed(1)).expect("the scenario runs").report)
 }
 
 #[test]

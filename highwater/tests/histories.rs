@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use jepsen::{History, Options, SubVia, check};
-use sim::runner::{RunOptions, run};
+use sim::runner::{Setup, run};
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories")
@@ -79,7 +79,7 @@ fn histories_of_correct_runs_have_no_anomalies() {
     ] {
         let sheet = scenario::load(&root.join(format!("scenarios/{file}.json"))).unwrap();
         let scenario = sheet.variant(variant).unwrap();
-        let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
+        let options = Setup::of_seed(seed).with_history();
         let outcome = run(&scenario, &options).unwrap();
         let text = outcome.edn.expect("a history was requested");
         assert_eq!(outcome.report.verdict, account::Verdict::Pass, "{file}");
@@ -106,7 +106,7 @@ fn histories_show_the_violations_of_their_runs() {
         ("chaos/chaos-small", 7),
     ] {
         let scenario = scenario::load(&root.join(format!("{file}.json"))).unwrap().variant(None).unwrap();
-        let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
+        let options = Setup::of_seed(seed).with_history();
         let outcome = run(&scenario, &options).unwrap();
         let (bad, allowed) = found(&outcome.edn.expect("a history was requested"), &Options::default());
         let shown: BTreeSet<&str> = bad.union(&allowed).copied().collect();

@@ -26,17 +26,11 @@ const LAYERS: &[&[&str]] = &[
     &["sim/guest", "sim/world", "sim/scenario", "sim/checkers", "sim/history", "sim/jepsen", "sim/story"],
     &["sim", "sim/search"],
     &["reports", "page/embed"],
-    &["addons/supervisor", "addons/services", "addons/apache"],
+    &["addons/supervisor", "addons/programs", "addons/services", "addons/apache"],
     &["real/server", "real/live", "real/control"],
     &["apps/bash", "apps/import", "apps/render", "apps/service-test", "apps/shell", "apps/play"],
     &["highwater", "page/wasm"],
     &["examples/async-service", "tests/data"],
-];
-
-/// The imports that point upwards. The list may only shrink.
-const EXCEPTIONS: &[(&str, &str)] = &[
-    // The world itself starts and resumes the supervisor of a program.
-    ("sim/world", "addons/supervisor"),
 ];
 
 /// Stands for the items that `lib.rs` defines itself, as if they were one more module.
@@ -44,7 +38,7 @@ const ROOT: &str = "lib.rs";
 
 #[test]
 fn a_crate_imports_only_those_below_it() {
-    let problems = layer_problems(&packages(), &LAYERS.concat(), EXCEPTIONS);
+    let problems = layer_problems(&packages(), &LAYERS.concat());
     assert!(problems.is_empty(), "the crates contradict {}:\n{}", file!(), problems.join("\n"));
 }
 
@@ -55,21 +49,13 @@ fn each_breach_of_the_layers_is_found() {
         (folder.to_owned(), Package { imports, ..Package::default() })
     };
     let packages = BTreeMap::from([package("low", &["high"]), package("high", &[])]);
-    let problems = |order: &[&str], exceptions: &[(&str, &str)]| layer_problems(&packages, order, exceptions);
+    let problems = |order: &[&str]| layer_problems(&packages, order);
 
-    assert_eq!(problems(&["high", "low"], &[]), [""; 0]);
-    assert_eq!(problems(&["low", "high"], &[("low", "high")]), [""; 0]);
+    assert_eq!(problems(&["high", "low"]), [""; 0]);
 
-    assert_eq!(
-        problems(&["low", "high"], &[]),
-        ["low imports high, which is above it: move what it needs down"]
-    );
-    assert_eq!(
-        problems(&["high", "low"], &[("low", "high")]),
-        ["low needs no exception to import high: remove it from EXCEPTIONS"]
-    );
-    assert_eq!(problems(&["high"], &[]), ["low is in no layer: add it to LAYERS"]);
-    assert_eq!(problems(&["high", "low", "gone"], &[]), ["gone is no crate: remove it from LAYERS"]);
+    assert_eq!(problems(&["low", "high"]), ["low imports high, which is above it: move what it needs down"]);
+    assert_eq!(problems(&["high"]), ["low is in no layer: add it to LAYERS"]);
+    assert_eq!(problems(&["high", "low", "gone"]), ["gone is no crate: remove it from LAYERS"]);
 }
 
 #[test]
@@ -229,11 +215,7 @@ fn packages() -> BTreeMap<String, Package> {
 }
 
 /// Returns a line for each difference between the crates and their `order`, in which the lowest comes first.
-fn layer_problems(
-    packages: &BTreeMap<String, Package>,
-    order: &[&str],
-    exceptions: &[(&str, &str)],
-) -> Vec<String> {
+fn layer_problems(packages: &BTreeMap<String, Package>, order: &[&str]) -> Vec<String> {
     let mut problems = Vec::new();
     for folder in order.iter().filter(|folder| !packages.contains_key(**folder)) {
         problems.push(format!("{folder} is no crate: remove it from LAYERS"));
@@ -250,11 +232,8 @@ fn layer_problems(
         upwards.extend(above.map(|import| (folder.as_str(), import.as_str())));
     }
 
-    for (folder, import) in upwards.iter().filter(|edge| !exceptions.contains(edge)) {
+    for (folder, import) in upwards {
         problems.push(format!("{folder} imports {import}, which is above it: move what it needs down"));
-    }
-    for (folder, import) in exceptions.iter().filter(|edge| !upwards.contains(edge)) {
-        problems.push(format!("{folder} needs no exception to import {import}: remove it from EXCEPTIONS"));
     }
     problems
 }

@@ -6,7 +6,6 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 
-use scenario::program::ProgramHost;
 use serde_json::{Value, json};
 
 const HIGHWATER: &str = env!("CARGO_BIN_EXE_highwater");
@@ -178,9 +177,7 @@ fn default_port_leads_each_instance_to_its_own_proxy() {
         app["instances"] = json!(2);
         let steps = ["app.1", "app.2"].map(|name| expect(json!({ "client": name, "printed": "done" })));
         let text = scenario(json!({ "app": { "program": app } }), json!(steps)).to_string();
-        let mut file = scenario::parse(Path::new("s.json"), text).unwrap();
-        file.program_host = Some(Arc::new(ProgramHost::new(Path::new(HIGHWATER), Path::new("."))));
-        file.variant(None).unwrap()
+        scenario::parse(Path::new("s.json"), text).unwrap().variant(None).unwrap()
     };
     // Another test may take the port between its release and `open`.
     let (port, scenario, default_ports) = std::iter::repeat_with(|| {
@@ -198,7 +195,8 @@ fn default_port_leads_each_instance_to_its_own_proxy() {
     stranger.write_all(&[0; 2]).ok();
     assert_eq!(stranger.read(&mut [0]).unwrap_or(0), 0, "a connection of another process is closed");
 
-    let options = live::Options { default_ports, ..live::Options::default() };
+    let addons = programs::addons(Some(Arc::new(programs::host(Path::new(HIGHWATER), Path::new(".")))));
+    let options = live::Options { addons, default_ports, ..live::Options::default() };
     std::thread::scope(|scope| {
         for _ in 0..2 {
             // An instance whose connection went to another proxy would count as never connected.

@@ -5,10 +5,12 @@
 //! equally. The result is the best CPU time of several runs. `cargo bench -p highwater-sim --bench checkers`.
 
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use scenario::{Scenario, load};
-use sim::runner::{RunOptions, run};
+use sim::runner::script::Script;
+use sim::runner::{ScenarioRunner, Setup, run};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -33,10 +35,19 @@ fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
     ]
 }
 
+struct WithoutCheckers;
+
+impl Script for WithoutCheckers {
+    fn before_run(&mut self, runner: &mut ScenarioRunner) {
+        runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());
+    }
+}
+
 /// Returns the best time of a run with all checkers, and with none.
 fn measure(scenario: &Scenario, seed: u64, repetitions: usize) -> (Duration, Duration) {
     let timed = |checked: bool| {
-        let options = RunOptions { skip_checkers: !checked, ..RunOptions::of_seed(seed) };
+        let script = (!checked).then(|| Arc::new(Mutex::new(WithoutCheckers)) as _);
+        let options = Setup { script, ..Setup::of_seed(seed) };
         let start = cpu_time::ProcessTime::now();
         let outcome = run(scenario, &options).expect("the scenario runs");
         (start.elapsed(), outcome.trail.end)

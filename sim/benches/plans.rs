@@ -5,7 +5,7 @@ use std::path::Path;
 use cpu_time::ProcessTime;
 use search::plans::{Entrance, PlanSearch, SearchOptions};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -46,7 +46,7 @@ fn seconds_of_a_chaos_seed() -> f64 {
 
     let started = ProcessTime::now();
     for seed in 1..=CHAOS_SEEDS {
-        runner::run(&chaos, &RunOptions::of_seed(seed)).unwrap();
+        runner::run(&chaos, &Setup::of_seed(seed)).unwrap();
     }
     started.elapsed().as_secs_f64() / CHAOS_SEEDS as f64
 }
@@ -75,7 +75,8 @@ fn search(document: &Value, max_faults: u32, shards: u64) -> (u64, f64) {
     let scenario =
         scenario::parse(Path::new("cluster.json"), document.to_string()).unwrap().variant(None).unwrap();
     let mut started = ProcessTime::now();
-    let search = PlanSearch::new(&scenario, 0, 1, &SearchOptions::of(Entrance::Sweep)).unwrap();
+    let search =
+        PlanSearch::new(&scenario, &Default::default(), 0, 1, &SearchOptions::of(Entrance::Sweep)).unwrap();
 
     let (mut plans, mut seconds) = (0, 0.0);
     for faults in 0..=max_faults {

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use scenario::load;
-use sim::runner::{RunOptions, run};
+use sim::runner::{Setup, run};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -22,6 +22,6 @@ fn main() {
     let path = args.first().expect("the first argument is a scenario file");
     let file = load(Path::new(path)).expect("the scenario file is valid");
     let scenario = file.variant(args.get(1).map(String::as_str)).expect("the scenario has this variant");
-    let outcome = run(&scenario, &RunOptions::of_seed(seed)).expect("the scenario can be run");
+    let outcome = run(&scenario, &Setup::of_seed(seed)).expect("the scenario can be run");
     println!("{} {} frames {}", outcome.report.verdict.name(), outcome.report.frames, outcome.report.digest);
 }

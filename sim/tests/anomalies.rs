@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Number of rows in the catalogue.
@@ -190,7 +190,7 @@ const CAUSED_BY_COMMAND: [&str; 6] = ["A11", "A16", "A21", "A51", "A54", "A58"];
 fn explanation_gaps(name: &str) -> Vec<String> {
     let document = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
     let scenario = document.variant(None).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(7);
+    let options = Setup::of_seed(7);
     let mut outcome = runner::run(&scenario, &options).unwrap();
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let Outcome { report, .. } = outcome;

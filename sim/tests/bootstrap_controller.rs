@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::Verdict;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn check(steps: &[Value]) {
     let file = json!({
@@ -13,7 +13,7 @@ fn check(steps: &[Value]) {
         "steps": steps,
     });
     let file = scenario::parse(Path::new("tools.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&file.variant(None).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 

@@ -7,7 +7,7 @@ use history::film::document::FilmMetadata;
 use history::film::format::Kind;
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use story::Story;
 
 use crate::draws::{Draw, for_all};
@@ -29,8 +29,8 @@ fn parse(document: &Value) -> Result<Scenario, String> {
 
 /// Returns `None` if a node has stopped on an assertion, as one with a mutant may.
 fn run(document: &Value, seed: u64) -> Option<(RunReport, Story)> {
-    let (scenario, options) = (parse(document).unwrap(), RunOptions::of_seed(seed));
-    let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).ok()?;
+    let (scenario, options) = (parse(document).unwrap(), Setup::of_seed(seed));
+    let mut outcome = runner::run(&scenario, &options.clone().filmed()).ok()?;
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let story = Story::of(
         outcome.film.as_ref()?,
@@ -145,7 +145,7 @@ fn a_lost_record_is_told_from_the_one_that_took_its_offset() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_film_has_the_steps_that_a_loss_needs() {
     let scenario = parse(&lab("power-loss")).unwrap();
-    let options = RunOptions { film: true, ..RunOptions::of_seed(20) };
+    let options = Setup::of_seed(20).filmed();
     let mut outcome = runner::run(&scenario, &options).unwrap();
     let losses = |outcome: &runner::Outcome| {
         let about = FilmMetadata {
@@ -160,7 +160,7 @@ fn the_film_has_the_steps_that_a_loss_needs() {
     };
     assert!(losses(&outcome)[0].causes.is_empty());
 
-    search::investigate(&scenario, &RunOptions::of_seed(20), &mut outcome, search::Effort::Budgeted).unwrap();
+    search::investigate(&scenario, &Setup::of_seed(20), &mut outcome, search::Effort::Budgeted).unwrap();
     let facts = &outcome.film.as_ref().unwrap().facts;
     let causes = losses(&outcome).remove(0).causes;
     assert!(!causes.is_empty());

@@ -7,7 +7,7 @@ use account::{RunReport, Verdict};
 use scenario::fault::{FaultKind, Use};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn scenarios() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -22,7 +22,7 @@ fn run(scenario: &Value, seed: u64) -> RunReport {
     let file =
         scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).unwrap();
-    let options = RunOptions::of_seed(seed);
+    let options = Setup::of_seed(seed);
     runner::run(&scenario, &options).unwrap().report
 }
 
@@ -269,7 +269,7 @@ fn swarm_finding_is_explained_with_the_drawn_cluster() {
         json!({ "/cluster/brokers": [{ "4": {}, "5": {}, "6": {} }], "/cluster/controllers": [5] });
     let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
     let scenario = file.variant(None).unwrap();
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let mut outcome = runner::run(&scenario, &options).unwrap();
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
     let violation = &outcome.report.violations[0];

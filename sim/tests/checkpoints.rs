@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use scenario::{Duration, Scenario};
 use sim::runner::experiment::Experiment;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -33,16 +33,18 @@ fn results(outcome: Outcome) -> impl PartialEq + Debug {
 /// Leaves out each step in turn, from the first checkpoint, from that of the step before it, and from the start.
 fn compare_experiments(name: &str, time_limit: Duration) {
     let scenario = load(name);
-    let log = Arc::new(runner::run(&scenario, &RunOptions::of_seed(7)).unwrap().steps);
+    let log = Arc::new(runner::run(&scenario, &Setup::of_seed(7)).unwrap().steps);
     let steps = Vec::from_iter((0..log.steps.len()).take(crate::sweeps::size(6, usize::MAX)));
-    let replay = RunOptions { checkpoints: steps.clone(), film: true, ..RunOptions::of_seed(7) };
+    let mut replay = Setup::of_seed(7).filmed();
+    replay.recorders.checkpoints.clone_from(&steps);
     let checkpoints = runner::run(&scenario, &replay).unwrap().checkpoints;
     assert_eq!(Vec::from_iter(checkpoints.iter().map(|it| it.step)), steps);
 
     let is_in_time = |step: &&usize| log.steps[**step].place().at_seconds < time_limit.as_secs_f64();
     for step in steps.iter().filter(is_in_time).copied() {
         let experiment = Some(Experiment { original: log.clone(), omitted: vec![step], timing: None });
-        let options = RunOptions { experiment, time_limit: Some(time_limit), ..RunOptions::of_seed(7) };
+        let mut options = Setup { experiment, ..Setup::of_seed(7) };
+        options.limits.time = Some(time_limit);
 
         let from_start = results(runner::run(&scenario, &options).unwrap());
         for start in BTreeSet::from([0, step.saturating_sub(1)]) {
@@ -78,15 +80,18 @@ fn a_time_limit_applies_after_the_checkpoint() {
 fn an_experiment_that_is_cut_short_leaves_checkpoints_for_longer_ones() {
     let chaos = serde_json::json!({ "chaos": { "for": "20s", "every": "500ms..1s" } });
     let scenario = crate::outages::load(serde_json::json!({ "cluster": { "brokers": 3 }, "steps": [chaos] }));
-    let log = Arc::new(runner::run(&scenario, &RunOptions::of_seed(7)).unwrap().steps);
-    let without = |step: usize| RunOptions {
+    let log = Arc::new(runner::run(&scenario, &Setup::of_seed(7)).unwrap().steps);
+    let without = |step: usize| Setup {
         experiment: Some(Experiment { original: log.clone(), omitted: vec![step], timing: None }),
-        ..RunOptions::of_seed(7)
+        ..Setup::of_seed(7)
     };
-    let first = runner::run(&scenario, &RunOptions { checkpoints: vec![1], ..without(1) }).unwrap();
+    let mut whole = without(1);
+    whole.recorders.checkpoints = vec![1];
+    let first = runner::run(&scenario, &whole).unwrap();
 
-    let time_limit = Some(Duration((log.steps[3].place().at_seconds as u64 + 1) * SECOND));
-    let short = RunOptions { checkpoints: vec![3, 4], time_limit, ..without(3) };
+    let mut short = without(3);
+    short.limits.time = Some(Duration((log.steps[3].place().at_seconds as u64 + 1) * SECOND));
+    short.recorders.checkpoints = vec![3, 4];
     let second = first.checkpoints[0].run_experiment(&scenario, &short).unwrap();
     let [checkpoint] = &second.checkpoints[..] else { panic!("none may follow the omitted step") };
 
@@ -98,12 +103,13 @@ fn an_experiment_that_is_cut_short_leaves_checkpoints_for_longer_ones() {
 #[ignore = "slow: cargo slow-tests"]
 fn a_film_is_dropped_beyond_its_limit_and_the_run_stays_the_same() {
     let scenario = load("labs/kill-broker-1");
-    let plain = runner::run(&scenario, &RunOptions::of_seed(7)).unwrap();
+    let plain = runner::run(&scenario, &Setup::of_seed(7)).unwrap();
     let frames = plain.report.frames;
     let expected = document(plain);
 
     for (max_frames, has_film) in [(frames, true), (frames / 2, false)] {
-        let options = RunOptions { film: true, max_film_frames: Some(max_frames), ..RunOptions::of_seed(7) };
+        let mut options = Setup::of_seed(7);
+        options.recorders.film = runner::Filming::UpToFrames(max_frames);
         let outcome = runner::run(&scenario, &options).unwrap();
         assert_eq!(outcome.film.is_some(), has_film);
         assert_eq!(document(outcome), expected);

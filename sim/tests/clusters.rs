@@ -8,7 +8,7 @@ use scenario::Scenario;
 use search::shrink;
 use serde_json::{Value, json};
 use sim::runner::steps::chaos;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 /// Two small clusters with equal node ids and topics, changed by the keys of `more`.
 fn two_clusters(more: Value) -> Value {
@@ -28,12 +28,12 @@ fn load(file: &Value) -> Result<Scenario, String> {
     Ok(file.variant(None).unwrap())
 }
 
-fn run_with(file: &Value, options: &RunOptions) -> Outcome {
+fn run_with(file: &Value, options: &Setup) -> Outcome {
     runner::run(&load(file).unwrap_or_else(|e| panic!("{e}")), options).unwrap()
 }
 
 fn passes(file: &Value) -> RunReport {
-    let report = run_with(file, &RunOptions::of_seed(1)).report;
+    let report = run_with(file, &Setup::of_seed(1)).report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?} {:?}", report.reason, report.violations);
     report
 }
@@ -109,7 +109,7 @@ fn each_cluster_has_its_own_id_quorum_and_roles() {
 
 #[test]
 fn sends_and_reads_of_a_moved_client_belong_to_the_cluster_that_they_went_to() {
-    let outcome = run_with(&moving_clients(), &RunOptions { history: true, ..RunOptions::of_seed(1) });
+    let outcome = run_with(&moving_clients(), &Setup::of_seed(1).with_history());
     let report = &outcome.report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?} {:?}", report.reason, report.violations);
     let (first, second) = (log_end(report, "dc1/orders-0"), log_end(report, "dc2/orders-0"));
@@ -136,7 +136,7 @@ fn sends_and_reads_of_a_moved_client_belong_to_the_cluster_that_they_went_to() {
 #[test]
 fn observing_several_clusters_changes_nothing() {
     let file = moving_clients();
-    let filmed = run_with(&file, &RunOptions { film: true, ..RunOptions::of_seed(1) });
+    let filmed = run_with(&file, &Setup::of_seed(1).filmed());
     let plain = passes(&file);
     assert_eq!((&filmed.report.digest, &filmed.report.clients), (&plain.digest, &plain.clients));
 }
@@ -144,8 +144,7 @@ fn observing_several_clusters_changes_nothing() {
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_loss_is_found_explained_and_filmed_in_its_own_cluster() {
-    let (scenario, options) =
-        (load(&loss_in_dc2()).unwrap(), RunOptions { film: true, ..RunOptions::of_seed(1) });
+    let (scenario, options) = (load(&loss_in_dc2()).unwrap(), Setup::of_seed(1).filmed());
     let mut outcome = runner::run(&scenario, &options).unwrap();
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     let Outcome { report, film, .. } = outcome;
@@ -243,7 +242,7 @@ fn a_cluster_that_does_not_recover_is_named() {
     let file = two_clusters(
         json!({ "steps": [{ "kill": "dc2-broker-2" }], "finally": { "restore": true, "within": "1ms" } }),
     );
-    let report = run_with(&file, &RunOptions::of_seed(1)).report;
+    let report = run_with(&file, &Setup::of_seed(1)).report;
     assert_eq!(report.verdict, Verdict::Liveness);
     assert!(report.reason.as_ref().unwrap().contains("dc2: dc2-broker-2 is starting"), "{:?}", report.reason);
 }

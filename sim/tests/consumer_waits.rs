@@ -2,7 +2,7 @@
 
 use account::{CauseKind, OutageKind, RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Runs a scenario on two brokers, which have the topics `orders` and `copies`.
 fn run(mut document: Value) -> RunReport {
@@ -13,7 +13,7 @@ fn run(mut document: Value) -> RunReport {
     document["clients"]["shop"]["producer"]["topic"] = json!("orders");
 
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 const HEADER: &str = "Topic: purchases\tTopicId: ID\tPartitionCount: 3\tReplicationFactor: 3\tConfigs: min.insync.replicas=2\n";
 
@@ -41,7 +41,7 @@ fn describe_output_matches_kafka() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/labs/kill-broker-1.json");
     let scenario = scenario::load(&path).unwrap_or_else(|e| panic!("{e}")).variant(None).unwrap();
     for seed in [1, 7] {
-        let options = RunOptions::of_seed(seed);
+        let options = Setup::of_seed(seed);
         let report = runner::run(&scenario, &options).unwrap().report;
         let outputs: Vec<_> = report.steps.iter().filter_map(|step| step.output.as_ref()).collect();
         assert_eq!(outputs.len(), 3, "seed {seed}: three commands");

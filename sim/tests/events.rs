@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use account::InvariantOutcome;
 use scenario::events::{EVENTS, EventKind};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::load;
 
@@ -265,7 +265,7 @@ fn a_change_of_a_partition_counts_for_the_controller_and_for_both_leaders() {
         "steps": [{ "stop": 1 }],
     });
 
-    let report = runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report;
     let reached: Vec<bool> = report.invariants.iter().map(|it| is_reached(&it.outcome)).collect();
     assert_eq!(reached, [true, true, true, false]);
 }
@@ -274,7 +274,7 @@ fn a_change_of_a_partition_counts_for_the_controller_and_for_both_leaders() {
 fn a_report_says_that_an_election_is_the_quorums() {
     let scenario =
         load(json!({ "invariants": [{ "never": { "event": "ElectionWon" } }], "steps": [{ "stop": 1 }] }));
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.invariants[0].name, "never event ElectionWon (in the controller quorum)");
 }
 
@@ -285,7 +285,7 @@ fn occurring(changes: &str, names: BTreeSet<&'static str>) -> BTreeSet<&'static 
     let mut document: Value = serde_json::from_str(changes).expect(changes);
     document["invariants"] = watched.iter().map(|name| json!({ "sometimes": { "event": name } })).collect();
 
-    let report = runner::run(&load(document), &RunOptions::of_seed(1)).expect(changes).report;
+    let report = runner::run(&load(document), &Setup::of_seed(1)).expect(changes).report;
     assert_eq!(report.invariants.len(), watched.len());
     for (name, invariant) in watched.iter().zip(&report.invariants) {
         assert_eq!(

@@ -3,7 +3,7 @@
 use account::Verdict;
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Builds a small scenario with one value overridden.
 fn with(pointer: &str, value: Value) -> Result<Scenario, String> {
@@ -20,7 +20,7 @@ fn with(pointer: &str, value: Value) -> Result<Scenario, String> {
 }
 
 fn passes(pointer: &str, value: Value) {
-    let report = runner::run(&with(pointer, value).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&with(pointer, value).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use account::Verdict;
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn scenario_paths() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults");
@@ -35,7 +35,7 @@ fn former_bugs_stay_fixed() {
         let seeds = document["from"].as_str().and_then(parse_seeds);
         let scenario = file.variant(None).unwrap();
         for seed in seeds.unwrap_or_else(|| panic!("{name}: \"from\" must end with its seeds")) {
-            let outcome = runner::run(&scenario, &RunOptions::of_seed(seed));
+            let outcome = runner::run(&scenario, &Setup::of_seed(seed));
             let report =
                 outcome.unwrap_or_else(|error| panic!("{name}, seed {seed}: {about}\n{error}")).report;
             assert_eq!(report.verdict, Verdict::Pass, "{name}, seed {seed}: {about}\n{:?}", report.reason);

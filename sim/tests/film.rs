@@ -5,7 +5,7 @@ use std::path::Path;
 use account::RunReport;
 use history::film::document::FilmMetadata;
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use wire::sorted::SortedSet;
 
 /// Runs a lab, and returns its report and its film with the delta-encoded columns decoded.
@@ -18,7 +18,10 @@ pub(crate) fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, V
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
     let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.with_overrides(None, set).unwrap();
-    let run = |film| runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(seed) }).unwrap();
+    let run = |film| {
+        runner::run(&scenario, &if film { Setup::of_seed(seed).filmed() } else { Setup::of_seed(seed) })
+            .unwrap()
+    };
     let (outcome, plain) = (run(true), run(false));
     assert_eq!(outcome.trail, plain.trail, "recording a film does not affect the run");
     assert!(plain.film.is_none());

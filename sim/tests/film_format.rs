@@ -7,7 +7,7 @@ use history::film::document::FilmMetadata;
 use regex::Regex;
 use search::what_if::WhatIf;
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Together, the films of these labs have every key that the page reads.
 const LABS: [&str; 5] = [
@@ -55,8 +55,8 @@ fn film_of(lab: &str, text: String) -> Value {
     // A change by name adds a key to the film. This one sets the default, so the lab keeps its course.
     let set = Vec::from_iter((lab == "stop-broker-1").then(|| "num.replica.fetchers=1".to_owned()));
     let scenario = sheet.with_overrides(None, &set).unwrap();
-    let options = RunOptions::of_seed(7);
-    let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
+    let options = Setup::of_seed(7);
+    let mut outcome = runner::run(&scenario, &options.clone().filmed()).unwrap();
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Brief).unwrap();
     // A run on Apache Kafka needs Java, and its film differs only in this.
     outcome.report.scope.kafka_version = (lab == "unclean-election").then(|| "4.3.1".to_owned());

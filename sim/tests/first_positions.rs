@@ -2,7 +2,7 @@
 
 use account::{OutageKind, OutageReport};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Runs a producer and a consumer with these further keys, and returns the group's resets with their remedies.
 fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
@@ -18,7 +18,7 @@ fn resets(mut consumer: Value, steps: Value) -> Vec<OutageReport> {
         "steps": steps,
     });
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let mut outcome = runner::run(&scenario, &options).unwrap();
     search::investigate(&scenario, &options, &mut outcome, search::Effort::Budgeted).unwrap();
     outcome.report.outages.into_iter().filter(|outage| outage.kind == OutageKind::Reset).collect()

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use account::{OutageReport, RunReport, Verdict};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/incidents")
@@ -12,7 +12,7 @@ fn folder() -> PathBuf {
 fn run(name: &str, variant: Option<&str>) -> RunReport {
     let file =
         scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|error| panic!("{error}"));
-    let report = runner::run(&file.variant(variant).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&file.variant(variant).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use account::{RunReport, Verdict};
 use scenario::{LoadError, Scenario};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn load(steps: Value) -> Result<Scenario, LoadError> {
     load_with(json!({}), json!({}), steps)
@@ -28,7 +28,7 @@ fn load_with(producer: Value, consumer: Value, steps: Value) -> Result<Scenario,
 
 fn run(steps: Value) -> RunReport {
     let scenario = load(steps).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 fn assert_passes(report: &RunReport) {
@@ -210,7 +210,7 @@ fn impossible_intercepts_are_refused_at_load() {
 fn inject(api: &str, error: &str, config: Value) -> RunReport {
     let steps = json!([{ "wait": "1s" }, { "intercept": { "api": api, "do": { "error": error } } }, { "wait": "7s" }]);
     let (producer, consumer) = if api == "Produce" { (config, json!({})) } else { (json!({}), config) };
-    runner::run(&load_with(producer, consumer, steps).unwrap(), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load_with(producer, consumer, steps).unwrap(), &Setup::of_seed(1)).unwrap().report
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn retry_that_is_overtaken_is_not_blamed_on_an_earlier_loss_of_its_offset() {
         { "intercept": { "api": "Produce", "do": { "error": "NOT_ENOUGH_REPLICAS" } } }, { "release": "slow" }, { "wait": "1s" },
     ]);
     let scenario = load_with(json!({ "enable.idempotence": false }), json!({}), steps).unwrap();
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report;
     let reorderings = report.violations.iter().filter(|it| it.name == "nonmonotonic-send");
     let reasons: Vec<_> = reorderings.map(|it| it.reason.as_deref()).collect();
     assert_eq!(reasons, [Some("power loss without fsync"), Some("retries without idempotence")]);

@@ -3,12 +3,12 @@
 
 use account::{InvariantOutcome, RunReport, Side, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::{load, step_at_onset};
 
 fn run(changes: Value) -> RunReport {
-    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report
 }
 
 /// Returns when the breach began, and when the invariant broke.

@@ -2,7 +2,7 @@
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn run(controllers: Value, clients: Value, steps: Value) -> RunReport {
     let document = json!({
@@ -13,7 +13,7 @@ fn run(controllers: Value, clients: Value, steps: Value) -> RunReport {
     });
     let file = scenario::parse("t.json".as_ref(), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 /// Returns the outages of a producer whose leader is cut off from `others`, in whole seconds.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use account::Verdict;
 use scenario::{Client, ClientKind, Scenario};
 use sim::build;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use sim::runner::{RunFailure, ScenarioRunner};
 
 fn load_lab(name: &str) -> scenario::ScenarioFile {
@@ -14,8 +14,8 @@ fn load_lab(name: &str) -> scenario::ScenarioFile {
     scenario::load(&path).unwrap_or_else(|e| panic!("{e}"))
 }
 
-fn options(seed: u64) -> RunOptions {
-    RunOptions::of_seed(seed)
+fn options(seed: u64) -> Setup {
+    Setup::of_seed(seed)
 }
 
 fn passes(scenario: &Scenario, seed: u64) {

@@ -3,7 +3,7 @@
 use account::{RunReport, Verdict};
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn load(file: &Value) -> Result<Scenario, String> {
     let scenario_file = scenario::parse("large.json".as_ref(), file.to_string());
@@ -11,7 +11,7 @@ fn load(file: &Value) -> Result<Scenario, String> {
 }
 
 fn passes(file: &Value) -> RunReport {
-    let report = runner::run(&load(file).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&load(file).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
     report
 }

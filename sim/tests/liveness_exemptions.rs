@@ -12,7 +12,7 @@ use sim::runner::ScenarioRunner;
 use sim::runner::environment::view::SimView;
 use sim::runner::recovery::exemptions::{self, LivenessExemption, Subject};
 use sim::runner::script::Script;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use world::World;
 
 /// Queries the exemptions of the given subjects after the last step.
@@ -54,7 +54,7 @@ fn probe(document: &Value, subjects: &[Subject]) -> Probe {
     let mut document = document.clone();
     document["finally"] = json!({ "within": "1s" });
     let probe = Arc::new(Mutex::new(Probe { subjects: subjects.to_vec(), ..Probe::default() }));
-    let options = RunOptions { script: Some(probe.clone()), ..RunOptions::of_seed(1) };
+    let options = Setup { script: Some(probe.clone()), ..Setup::of_seed(1) };
     let outcome = runner::run(&parse(&document), &options).unwrap();
     let probe = probe.lock().unwrap();
     assert!(!probe.found.is_empty(), "{}", reports::terminal::render(&outcome.report));
@@ -170,7 +170,7 @@ fn a_loss_is_not_covered_by_removed_replicas_in_the_elr() {
     steps.extend([json!({ "kill": "broker-1" }), json!({ "wipe": "broker-1", "covered": true })]);
     document["finally"] =
         json!({ "restore": true, "within": "20s", "violations": { "has": ["lost-write"] } });
-    let report = runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&parse(&document), &Setup::of_seed(1)).unwrap().report;
     let text = reports::terminal::render(&report);
     let is_explained = report.timeline.iter().any(|line| line.text.contains("only removed replicas"));
     assert!(report.verdict == Verdict::Pass && is_explained, "{text}");
@@ -241,7 +241,7 @@ fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_clus
             "config": { "max.poll.records": 1 },
         } });
         document["steps"] = json!([{ "wait": "8s" }, { "stop": "broker-3" }, { "command": set }, last]);
-        runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report.verdict
+        runner::run(&parse(&document), &Setup::of_seed(1)).unwrap().report.verdict
     };
     assert_eq!(verdict(json!({ "wait": "1s" })), Verdict::Pass);
     assert_eq!(verdict(json!({ "start": "slow" })), Verdict::Liveness);
@@ -254,7 +254,7 @@ fn a_bug_of_kafka_excuses_a_stall_with_a_warning_but_no_missed_deadline() {
         let run = |finally: Value| {
             let mut document = anomaly(name);
             document["finally"] = finally;
-            runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report
+            runner::run(&parse(&document), &Setup::of_seed(1)).unwrap().report
         };
 
         let report = run(json!({ "restore": true }));
@@ -273,7 +273,7 @@ fn exempt_damage_is_not_the_cause_of_a_failure() {
         "config": { "max.poll.records": 1 },
     } });
 
-    let report = runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&parse(&document), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Liveness);
     let causes = format!("{:?}", report.unsettled.causes);
     assert!(!causes.contains("orders-0"), "{causes}");

@@ -2,14 +2,14 @@
 
 use account::{OutageKind, OutageReport, RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::load;
 
 const BATCH_SIZES: [u32; 3] = [200, 2_000, 1_000_000];
 
 fn run(changes: Value) -> RunReport {
-    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report
 }
 
 #[track_caller]

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Returns two clusters of one node each, with a mirror of `orders` and no other client.
 fn document(properties: Value) -> Value {
@@ -35,7 +35,7 @@ fn parse(document: &Value) -> Result<scenario::ScenarioFile, scenario::LoadError
 fn run(document: &Value) -> RunReport {
     let scenario =
         parse(document).and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 fn passes(document: &Value) -> RunReport {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 const PROPERTIES: &str = "clusters = dc1, dc2
 dc1.bootstrap.servers = dc1:9092
@@ -43,7 +43,7 @@ fn run_with(steps: &[Value], change: impl Fn(&mut Value)) {
     let file = scenario::parse(Path::new("mirror.json"), crate::harm::allowed(&file).to_string())
         .unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report;
     assert!(report.verdict == account::Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use account::Verdict;
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Loads a sound file, with a variant that sets one value.
 fn changed(pointer: &str, value: &Value) -> Result<Scenario, String> {
@@ -85,7 +85,7 @@ fn a_violation_cannot_be_forbidden_on_a_topic_that_never_exists() {
     for (topic, verdict) in [("t", Verdict::Pass), ("typo", Verdict::Expectation)] {
         let lacks = json!({ "lacks": [{ "name": "lost-write", "topic": topic }] });
         let scenario = changed("/finally/violations", &lacks).unwrap();
-        assert_eq!(runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.verdict, verdict);
+        assert_eq!(runner::run(&scenario, &Setup::of_seed(1)).unwrap().report.verdict, verdict);
     }
 }
 
@@ -107,7 +107,7 @@ fn a_node_a_poison_or_an_input_that_the_run_never_uses_gets_a_warning() {
         ("/clients/tail/consumer", json!({ "partitions": ["t-0", "t-9"] }), "topic t has no partition 9"),
     ] {
         let scenario = changed(pointer, &value).unwrap();
-        let warnings = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.warnings;
+        let warnings = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report.warnings;
         assert!(matches!(&warnings[..], [only] if only.contains(reason)), "{warnings:?}");
     }
 }

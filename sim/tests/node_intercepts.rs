@@ -5,7 +5,7 @@ use std::path::Path;
 use account::{RunReport, Verdict};
 use scenario::{LoadError, Scenario};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn load(steps: Value) -> Result<Scenario, LoadError> {
     let file = json!({
@@ -22,7 +22,7 @@ fn load(steps: Value) -> Result<Scenario, LoadError> {
 
 fn run_and_pass(steps: Value) -> RunReport {
     let scenario = load(steps).unwrap_or_else(|error| panic!("{error}"));
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }

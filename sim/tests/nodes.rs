@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::Verdict;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Runs steps on a cluster, and asserts that they pass.
 fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
@@ -12,7 +12,7 @@ fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
         "title": "Nodes", "cluster": cluster, "topics": topics, "clients": clients, "steps": steps,
     });
     let file = scenario::parse(Path::new("nodes.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
         .expect("the scenario runs")
         .report;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use story::Story;
 
 /// Runs steps on the topics `safe` and `weak`, whose only replica is on broker-3.
@@ -20,7 +20,7 @@ fn story_of(steps: Value, expect: Value) -> Story {
         "finally": { "expect": [expect] },
     });
     let scenario = scenario::parse(Path::new("s.json"), document.to_string()).unwrap().variant(None).unwrap();
-    let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
+    let outcome = runner::run(&scenario, &Setup::of_seed(1).filmed()).unwrap();
     Story::of(
         outcome.film.as_ref().unwrap(),
         &scenario,

@@ -3,7 +3,7 @@
 use account::{RunReport, Verdict};
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Returns a scenario with one broker and a producer, in which the keys of `changes` are replaced.
 fn document(changes: Value) -> String {
@@ -26,7 +26,7 @@ fn load(changes: Value) -> Result<Scenario, scenario::LoadError> {
 
 fn run(changes: Value) -> RunReport {
     let scenario = load(changes).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 fn passes(changes: Value) -> RunReport {

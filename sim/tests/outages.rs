@@ -5,7 +5,7 @@ use scenario::Scenario;
 use search::Effort;
 use search::sweep::outages::OutageDistribution;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Returns a scenario with two brokers and a producer. Objects in `changes` are merged into it, and `null` removes a key.
 pub fn load(changes: Value) -> Scenario {
@@ -37,14 +37,14 @@ pub fn load(changes: Value) -> Scenario {
 
 /// Returns the report of seed 1 with its proofs and remedies.
 pub fn investigated(scenario: &Scenario, effort: Effort) -> RunReport {
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let mut outcome = runner::run(scenario, &options).unwrap();
     search::investigate(scenario, &options, &mut outcome, effort).unwrap();
     outcome.report
 }
 
 fn run(changes: Value) -> RunReport {
-    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report
 }
 
 fn billing(consumer: Value) -> Value {

@@ -6,7 +6,7 @@ use search::plans::{
     Entrance, Harm, MomentKind, PlanResult, PlanSearch, Question, Scale, SearchError, SearchOptions, Subject,
 };
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 const SEED: u64 = 1;
 
@@ -37,7 +37,7 @@ fn only(faults: &[FaultKind], repairs: MomentKind) -> SearchOptions {
 }
 
 fn try_search(document: &Value, options: &SearchOptions) -> Result<PlanSearch, SearchError> {
-    PlanSearch::new(&load(document.to_string()), 0, SEED, options)
+    PlanSearch::new(&load(document.to_string()), &Default::default(), 0, SEED, options)
 }
 
 fn kills(document: &Value) -> PlanSearch {
@@ -183,7 +183,7 @@ fn cloned_plan_is_the_run_of_its_file() {
     assert!(sample.len() > 100, "{}", sample.len());
     for result in sample {
         let alone = load(search.document_of(&result.plan).unwrap().to_string());
-        let report = runner::run(&alone, &RunOptions::of_seed(SEED)).unwrap().report;
+        let report = runner::run(&alone, &Setup::of_seed(SEED)).unwrap().report;
         assert_eq!(report.digest, result.summary.digest, "{}", result.plan.description);
         assert_eq!(report.verdict, result.summary.verdict, "{}", result.plan.description);
         assert_eq!(Some(report.counts()), result.summary.counts, "{}", result.plan.description);
@@ -204,7 +204,7 @@ fn no_wait_is_in_vain_after_a_controller_was_cut_off() {
                        start broker-1; after 8s, heal the network";
     let result = results(&search, 2, (1, 1)).find(|it| it.plan.description == description).unwrap();
     let alone = load(search.document_of(&result.plan).unwrap().to_string());
-    let report = runner::run(&alone, &RunOptions::of_seed(SEED)).unwrap().report;
+    let report = runner::run(&alone, &Setup::of_seed(SEED)).unwrap().report;
 
     assert!(result.plan.steps.contains(&json!({ "start": "brokers" })));
     assert!(report.steps.iter().all(|step| !step.gave_up), "{:?}", report.steps);
@@ -218,7 +218,8 @@ fn kill_finds_the_unreplicated_write_with_any_seed_and_rate() {
         let mut document = orders();
         document["clients"]["shop"]["producer"]["rate"] = rate.into();
         document["clients"]["shop"]["producer"]["config"]["acks"] = 1.into();
-        let search = PlanSearch::new(&load(document.to_string()), 0, seed, &options).unwrap();
+        let search =
+            PlanSearch::new(&load(document.to_string()), &Default::default(), 0, seed, &options).unwrap();
         assert!(harms(&search, 1).contains(&(Subject::Topic("orders".to_owned()), Harm::Loss)), "{rate}");
     }
 }

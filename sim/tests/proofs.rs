@@ -10,12 +10,12 @@ use search::{Effort, ExperimentRequest};
 use serde_json::{Value, json};
 use sim::runner::experiment::{Experiment, Timing};
 use sim::runner::handle::Handle;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 use crate::outages::load;
 
 fn run(scenario: &Scenario) -> Outcome {
-    runner::run(scenario, &RunOptions::of_seed(1)).unwrap()
+    runner::run(scenario, &Setup::of_seed(1)).unwrap()
 }
 
 fn investigated(changes: Value) -> RunReport {
@@ -37,9 +37,7 @@ fn sentence(proof: &Option<Proof>) -> String {
 fn without(scenario: &Scenario, original: &Outcome, omitted: usize) -> RunReport {
     let experiment =
         Experiment { original: Arc::new(original.steps.clone()), omitted: vec![omitted], timing: None };
-    runner::run(scenario, &RunOptions { experiment: Some(experiment), ..RunOptions::of_seed(1) })
-        .unwrap()
-        .report
+    runner::run(scenario, &Setup { experiment: Some(experiment), ..Setup::of_seed(1) }).unwrap().report
 }
 
 #[test]
@@ -62,11 +60,11 @@ fn omitting_a_step_without_an_effect_repeats_the_run() {
 #[ignore = "slow: cargo slow-tests"]
 fn the_recorded_steps_repeat_any_run() {
     crate::draws::for_all(8, |draw| {
-        let (scenario, options) = (draw.scenario().unwrap(), RunOptions::of_seed(draw.seed));
+        let (scenario, options) = (draw.scenario().unwrap(), Setup::of_seed(draw.seed));
         let Outcome { report, steps, .. } = runner::run(&scenario, &options).unwrap();
         let timing = Some(Timing { from_step: draw.below(steps.steps.len().div_ceil(2).max(1)), salt: 0 });
         let experiment = Some(Experiment { original: Arc::new(steps), omitted: Vec::new(), timing });
-        let repeated = runner::run(&scenario, &RunOptions { experiment, ..options }).unwrap().report;
+        let repeated = runner::run(&scenario, &Setup { experiment, ..options }).unwrap().report;
         assert_eq!((repeated.digest, repeated.ledger), (report.digest, report.ledger));
     });
 }
@@ -192,7 +190,7 @@ fn a_misleading_onset_only_changes_the_order_of_experiments() {
     for phase in outcome.report.outages.iter_mut().flat_map(|outage| &mut outage.phases) {
         phase.causes.last_mut().unwrap().onsets = vec![0.0];
     }
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
+    search::investigate(&scenario, &Setup::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
     let chain = account::outage::because(&outcome.report.outages.last().unwrap().causes_with_step());
     assert!(chain.ends_with(", because of step 2 at 2.0 s: kill broker-1"), "{chain}");
 }
@@ -214,7 +212,7 @@ fn the_loss_of_other_messages_is_not_the_same_loss() {
     let file = scenario::parse("t.json".as_ref(), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap();
     let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
+    search::investigate(&scenario, &Setup::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
 
     // The second kill brings b0 to b2 back, at the cost of c0 and c1.
     let loss = outcome.report.violations.iter().find(|finding| finding.name == "lost-write").unwrap();
@@ -260,7 +258,7 @@ fn an_interruption_keeps_the_verdict_and_blames_nothing() {
     let before = outcome.report.clone();
     let handle = Arc::new(Handle::default());
     handle.stop();
-    let options = RunOptions { handle: Some(handle), ..RunOptions::of_seed(1) };
+    let options = Setup::of_seed(1).stoppable(&handle);
     search::investigate(&scenario, &options, &mut outcome, Effort::Unlimited).unwrap();
     assert_eq!(outcome.report, RunReport { unproved: Some(Unproved::Interrupted), ..before.clone() });
     assert!(before.findings().iter().all(|finding| finding.cause.is_none()));
@@ -478,7 +476,7 @@ fn a_proof_leads_with_the_removal_of_a_throttle_and_names_the_move_as_its_condit
         ],
     }));
     let mut outcome = run(&scenario);
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
+    search::investigate(&scenario, &Setup::of_seed(1), &mut outcome, Effort::Budgeted).unwrap();
 
     let worst = account::outage::grouped(&outcome.report.outages)[0][0];
     let text = sentence(&worst.proof);

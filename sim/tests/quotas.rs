@@ -5,7 +5,7 @@ use std::path::Path;
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Bytes per second.
 const QUOTA: f64 = 10_240.0;
@@ -23,7 +23,7 @@ fn run(clients: &Value, steps: &Value) -> RunReport {
         "finally": { "violations": [] },
     });
     let file = scenario::parse(Path::new("quota.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
         .expect("the scenario runs")
         .report;

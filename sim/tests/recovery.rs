@@ -2,13 +2,13 @@
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::load;
 
 fn run(mut changes: Value) -> RunReport {
     changes["finally"]["restore"] = json!(true);
-    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report
 }
 
 #[track_caller]
@@ -124,7 +124,7 @@ fn a_mutant_that_stalls_a_sound_cluster_fails() {
         document["cluster"]["mutants"] = json!([mutant]);
         let file = scenario::parse("sound.json".as_ref(), document.to_string()).unwrap();
 
-        let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+        let report = runner::run(&file.variant(None).unwrap(), &Setup::of_seed(1)).unwrap().report;
         assert_eq!(report.verdict, Verdict::Liveness, "{mutant}");
         assert!(report.reason.unwrap().contains("waits for the end of the transaction"), "{mutant}");
     }

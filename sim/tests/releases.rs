@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Each behaviour, with the first release that has it.
 const SINCE: [(&str, &str); 10] = [
@@ -22,7 +22,7 @@ fn run(file: &str, version: &str) -> account::RunReport {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/interop/apache").join(file);
     let scenario =
         scenario::load(&path).unwrap().with_overrides(None, &[format!("/cluster/version={version}")]);
-    let options = RunOptions { ignore_failed_expectations: true, ..RunOptions::of_seed(1) };
+    let options = Setup::of_seed(1).ignoring_failed_expectations();
     runner::run(&scenario.unwrap(), &options).unwrap().report
 }
 

@@ -4,12 +4,12 @@ use account::{OutageKind, OutageReport, RunReport, Setting};
 use scenario::Scenario;
 use search::Effort;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::{investigated, load};
 
 fn run(scenario: &Scenario) -> RunReport {
-    runner::run(scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 fn worst(report: &RunReport) -> &OutageReport {
@@ -54,12 +54,12 @@ fn the_reported_seconds_are_those_of_the_file_with_the_new_value() {
 #[test]
 fn a_setting_that_does_not_move_the_wait_is_no_longer_blamed() {
     let scenario = failover(json!({}));
-    let mut outcome = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap();
+    let mut outcome = runner::run(&scenario, &Setup::of_seed(1)).unwrap();
     for phase in &mut outcome.report.outages[0].phases {
         phase.causes.truncate(1);
         phase.causes[0].setting = Some(Setting::new("group.initial.rebalance.delay.ms", 3000));
     }
-    search::investigate(&scenario, &RunOptions::of_seed(1), &mut outcome, Effort::Brief).unwrap();
+    search::investigate(&scenario, &Setup::of_seed(1), &mut outcome, Effort::Brief).unwrap();
     let report = outcome.report;
 
     let text = unwrapped(&report);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Runs the steps once two consumers with this `group.protocol` share a topic.
 fn run(protocol: &str, steps: &[Value]) -> RunReport {
@@ -22,7 +22,7 @@ fn run(protocol: &str, steps: &[Value]) -> RunReport {
     });
     let scenario =
         scenario::parse(Path::new("removal.json"), file.to_string()).unwrap().variant(None).unwrap();
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 #[test]

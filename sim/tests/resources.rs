@@ -8,7 +8,7 @@ use broker_core::replica::ReplicaRole;
 use scenario::Scenario;
 use serde_json::{Value, json};
 use sim::build;
-use sim::runner::{self, RunFailure, RunOptions, ScenarioRunner};
+use sim::runner::{self, RunFailure, ScenarioRunner, Setup};
 use world::World;
 
 fn parse(mut document: Value) -> Scenario {
@@ -18,7 +18,7 @@ fn parse(mut document: Value) -> Scenario {
 }
 
 fn assert_passes(scenario: &Scenario) {
-    let report = runner::run(scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(scenario, &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 
@@ -48,7 +48,7 @@ fn slow_and_full_disks_do_what_they_did_on_apache_kafka() {
 fn a_disk_that_is_too_small_to_start_is_named() {
     let scenario =
         parse(json!({ "cluster": { "brokers": 1, "host": { "disk": 100 } }, "steps": [{ "wait": "1s" }] }));
-    let reason = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report.reason.unwrap();
+    let reason = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report.reason.unwrap();
     assert!(
         reason.contains("broker-1 is halted, with ") && reason.contains(" of 100 bytes free"),
         "{reason}"

@@ -2,7 +2,7 @@
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use world::Runtime;
 
 /// Runs the steps with a producer that restarts after two seconds, in both runtimes.
@@ -15,9 +15,8 @@ fn run(steps: Value) -> RunReport {
         "steps": steps,
     });
     let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
-    let [report, plain] = [Runtime::default(), Runtime::Plain].map(|runtime| {
-        runner::run(&scenario, &RunOptions { runtime, ..RunOptions::of_seed(1) }).unwrap().report
-    });
+    let [report, plain] = [Runtime::default(), Runtime::Plain]
+        .map(|runtime| runner::run(&scenario, &Setup { runtime, ..Setup::of_seed(1) }).unwrap().report);
     assert_eq!(report.digest, plain.digest);
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
     report

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use world::Runtime;
 
 #[test]
@@ -22,9 +22,9 @@ fn every_lab_has_one_digest_in_both_runtimes() {
     for path in crate::sweeps::one_in(6, paths) {
         let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let scenario = file.variant(None).expect("the base scenario is valid");
-        let options = RunOptions::of_seed(3);
+        let options = Setup::of_seed(3);
         let digest = |runtime| {
-            runner::run(&scenario, &RunOptions { runtime, ..options.clone() })
+            runner::run(&scenario, &Setup { runtime, ..options.clone() })
                 .expect("the scenario runs")
                 .report
                 .digest

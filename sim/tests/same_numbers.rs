@@ -5,7 +5,7 @@ use history::film::document::FilmMetadata;
 use history::film::format::Document;
 use regex::Regex;
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use story::Story;
 
 use crate::draws::{Draw, for_all};
@@ -24,7 +24,10 @@ fn check(draw: &mut Draw) {
     draw.seed += (draw.below(2) * draw.below(1000)) as u64;
     let (scenario, seed) = (draw.scenario().unwrap(), draw.seed);
     // A film takes the events off the fast path, so it gets a run of its own.
-    let run = |film| runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(seed) }).unwrap();
+    let run = |film| {
+        runner::run(&scenario, &if film { Setup::of_seed(seed).filmed() } else { Setup::of_seed(seed) })
+            .unwrap()
+    };
     let (report, filmed) = (run(false).report, run(true));
     let json = reports::json::document(&report);
     let styled = reports::terminal::render_with_width(&report, 1000);

@@ -5,7 +5,7 @@ use std::path::Path;
 use account::scope::Unapplied::{self, AlreadyDown, Failed, HitNothing, NeverFired, NotReached};
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn run(steps: &Value) -> RunReport {
     let file = json!({
@@ -20,7 +20,7 @@ fn run(steps: &Value) -> RunReport {
     });
     let scenario =
         scenario::parse(Path::new("scope.json"), file.to_string()).and_then(|file| file.variant(None));
-    runner::run(&scenario.unwrap_or_else(|error| panic!("{error}")), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario.unwrap_or_else(|error| panic!("{error}")), &Setup::of_seed(1)).unwrap().report
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn run(cluster: &Value, clients: &Value, steps: &Value) -> RunReport {
     let file = json!({
@@ -16,7 +16,7 @@ fn run(cluster: &Value, clients: &Value, steps: &Value) -> RunReport {
         "finally": { "violations": [] },
     });
     let file = scenario::parse(Path::new("users.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&file.variant(None).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     report
 }

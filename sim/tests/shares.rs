@@ -4,13 +4,13 @@
 
 use account::{OutageKind, OutageReport, RunReport};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use story::{Story, Subject};
 
 use crate::outages::load;
 
 fn run(changes: Value, seed: u64) -> RunReport {
-    runner::run(&load(changes), &RunOptions::of_seed(seed)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(seed)).unwrap().report
 }
 
 fn kinds(outage: &OutageReport) -> Vec<&'static str> {
@@ -186,7 +186,7 @@ fn last_reasons(config: Value, steps: Value) -> String {
         "steps": steps,
         "finally": { "violations": { "allow": ["lost-write"] } },
     }));
-    let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(1) }).unwrap();
+    let outcome = runner::run(&scenario, &Setup::of_seed(1).filmed()).unwrap();
     let story = Story::of(
         outcome.film.as_ref().unwrap(),
         &scenario,

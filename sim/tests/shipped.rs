@@ -9,7 +9,7 @@ use std::path::Path;
 
 use rayon::prelude::*;
 use scenario::Scenario;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::{labs, sweeps};
 
@@ -127,7 +127,7 @@ fn load_all() -> BTreeMap<String, Scenario> {
 }
 
 fn run(name: &str, scenario: &Scenario) -> Ending {
-    let outcome = runner::run(scenario, &RunOptions::of_seed(SEED));
+    let outcome = runner::run(scenario, &Setup::of_seed(SEED));
     let report = outcome.unwrap_or_else(|error| panic!("{name}: {error}")).report;
 
     if STEADY_TRAFFIC.iter().any(|folder| name.starts_with(folder)) {

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use account::RunReport;
 use sim::build;
 use sim::build::hostile::{Counts, Hostile};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use sim::runner::{RunFailure, ScenarioRunner};
 
 fn run(scenario: &scenario::Scenario, seed: u64) -> RunReport {
-    let options = RunOptions::of_seed(seed);
+    let options = Setup::of_seed(seed);
     runner::run(scenario, &options).unwrap().report
 }
 

@@ -3,12 +3,12 @@
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn run(document: &Value) -> RunReport {
     let scenario_json =
         scenario::parse("figures.json".as_ref(), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     runner::run(&scenario_json.variant(None).unwrap(), &options).unwrap().report
 }
 

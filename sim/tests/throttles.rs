@@ -4,7 +4,7 @@ use std::path::Path;
 
 use account::Verdict;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Builds a scenario that moves 500 KB from broker-1 to broker-3.
 fn scenario(throttle: &str, expected_output: &[&str]) -> Value {
@@ -44,7 +44,7 @@ fn scenario(throttle: &str, expected_output: &[&str]) -> Value {
 fn move_seconds(document: &Value, seed: u64) -> f64 {
     let document = scenario::parse(Path::new("throttled-move.json"), document.to_string())
         .unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(seed);
+    let options = Setup::of_seed(seed);
     let report = runner::run(&document.variant(None).unwrap(), &options).unwrap().report;
     let page = reports::terminal::render(&report);
     assert_eq!(report.verdict, Verdict::Pass, "seed {seed}:\n{page}");

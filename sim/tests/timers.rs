@@ -2,12 +2,12 @@
 
 use account::{CauseKind, OutageReport};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::load;
 
 fn longest_outage(changes: Value) -> OutageReport {
-    let report = runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report;
     report.outages.into_iter().max_by(|a, b| a.seconds().total_cmp(&b.seconds())).expect("there is an outage")
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use account::CommandOutput;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 const BROKERS: &str = "broker-1:9092,broker-2:9092,broker-3:9092";
 
@@ -22,7 +22,7 @@ fn last_output(producer: Value, steps: &[Value]) -> CommandOutput {
     });
     let file = scenario::parse(Path::new("tools.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(3);
+    let options = Setup::of_seed(3);
     let report = runner::run(&scenario, &options).unwrap().report;
     let page = reports::terminal::render(&report);
     let output = report.steps.into_iter().filter_map(|step| step.output).next_back();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use account::RunReport;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
@@ -15,8 +15,9 @@ fn report_is_the_same_on_the_fast_and_general_path() {
         let file = scenario::load(&scenarios.join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
         let scenario = file.variant(None).expect("the base scenario is valid");
         let report = |film| {
-            let outcome = runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(3) })
-                .expect("the scenario runs");
+            let outcome =
+                runner::run(&scenario, &if film { Setup::of_seed(3).filmed() } else { Setup::of_seed(3) })
+                    .expect("the scenario runs");
             RunReport { wall_seconds: 0.0, ..outcome.report }
         };
         assert_eq!(report(false), report(true), "{name}");

@@ -3,12 +3,12 @@
 
 use account::{Cause, RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::outages::load;
 
 fn run(changes: Value) -> RunReport {
-    runner::run(&load(changes), &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&load(changes), &Setup::of_seed(1)).unwrap().report
 }
 
 /// Returns the kinds of a chain's links, and the second at which its last condition began.

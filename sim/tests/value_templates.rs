@@ -5,7 +5,7 @@ use std::path::Path;
 use account::Verdict;
 use scenario::ClientKind;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn document(value: &Value) -> Value {
     json!({
@@ -36,7 +36,7 @@ fn values_are_exact_and_every_client_recognizes_the_messages() {
     ]);
     document["finally"] = json!({ "violations": [] });
     let file = scenario::parse(Path::new("t.json"), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&file.variant(None).unwrap(), &Setup::of_seed(1)).unwrap().report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 
@@ -58,8 +58,7 @@ fn a_message_that_cannot_be_encoded_ends_the_run_with_its_own_error() {
 
         let file =
             scenario::parse(Path::new("t.json"), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
-        let error =
-            runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).err().unwrap().to_string();
+        let error = runner::run(&file.variant(None).unwrap(), &Setup::of_seed(1)).err().unwrap().to_string();
         assert!(error.starts_with(&format!("shop cannot send its message 200: {problem}")), "{error}");
     }
 }

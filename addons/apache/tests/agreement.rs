@@ -12,7 +12,7 @@ use apache::observer::PassiveObserver;
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::{ChangeReason, Event, TopicPartition};
 use rayon::prelude::*;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use wire::sans_io::Nanos;
 use world::disk::Files;
 use world::{ClusterObserver, NodeView, Observation, ObservedNodes, SimTime};
@@ -273,13 +273,8 @@ fn early_high_watermark(events: &Events) -> Option<String> {
 fn record(text: &str, seed: u64) -> (RunReport, Events) {
     let events = Arc::new(Mutex::new(Events::default()));
     let recorder = Recorder { observer: PassiveObserver::default(), events: events.clone() };
-    let mut file = scenario::parse(Path::new("chaos.json"), text.to_owned()).unwrap();
-    file.observed_nodes = Some(ObservedNodes {
-        distribution: None,
-        later_distributions: Vec::new(),
-        new_observer: Arc::new(move || recorder.box_clone()),
-    });
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(seed)).unwrap().report;
+    let setup = behind(recorder, seed);
+    let report = runner::run(&parse(text).variant(None).unwrap(), &setup).unwrap().report;
     let events = std::mem::take(&mut *events.lock().unwrap());
     (report, events)
 }
@@ -407,19 +402,26 @@ fn the_record_that_creates_a_classic_group_removes_no_member() {
     assert_eq!(changes_of_members(&events.derived), changes_of_members(&events.reported));
 }
 
-fn behind_observer(text: &str) -> scenario::ScenarioFile {
-    let mut file = scenario::parse(Path::new("chaos.json"), text.to_owned()).unwrap();
-    let new_observer = Arc::new(|| PassiveObserver::default().box_clone());
-    file.observed_nodes =
-        Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
-    file
+fn parse(text: &str) -> scenario::ScenarioFile {
+    scenario::parse(Path::new("chaos.json"), text.to_owned()).unwrap()
+}
+
+/// Returns the setup of a run in which Highwater's nodes are seen only through a copy of `observer`.
+fn behind(observer: impl ClusterObserver + Sync + 'static, seed: u64) -> Setup {
+    let new_observer = Arc::new(move || observer.box_clone());
+    let nodes = ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer };
+
+    let mut setup = Setup::of_seed(seed);
+    setup.addons.nodes = Some(apache::nodes::addon(nodes));
+    setup
 }
 
 #[test]
 #[ignore = "slow: cargo slow-tests"]
 fn a_group_that_starts_at_the_end_has_an_outage_behind_the_observer() {
-    let file = behind_observer(include_str!("../../../scenarios/labs/new-group-starts-at-the-end.json"));
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let file = parse(include_str!("../../../scenarios/labs/new-group-starts-at-the-end.json"));
+    let report =
+        runner::run(&file.variant(None).unwrap(), &behind(PassiveObserver::default(), 1)).unwrap().report;
 
     let resets = report.outages.iter().filter(|outage| outage.kind == OutageKind::Reset);
     assert_eq!(resets.map(|outage| outage.failed).sum::<u64>(), 100);
@@ -431,7 +433,7 @@ fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     /// This seed draws a one-way cut, through which a leader could still shrink its ISR.
     const ONE_WAY_CUT: u64 = 505;
 
-    let file = behind_observer(include_str!("chaos.json"));
+    let file = parse(include_str!("chaos.json"));
     let chaos = r#"{ "for": "25s", "every": "200ms..1s", "swarm": false, "keep": { "quorum": true, "min_isr": true } }"#;
     let overrides = [
         format!("/steps/1/chaos={chaos}"),
@@ -443,7 +445,8 @@ fn chaos_keeps_its_promises_with_what_the_observer_shows() {
     let scenario = file.with_overrides(None, &overrides).unwrap();
 
     let run = |seed| {
-        let options = RunOptions { draws_for_kafka: true, ..RunOptions::of_seed(seed) };
+        let mut options = behind(PassiveObserver::default(), seed);
+        options.limits.faults = Some(apache::nodes::SUPPORT);
         let report = runner::run(&scenario, &options).unwrap().report;
         assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.reason);
         let steps = format!("{:?}", report.schedule);
@@ -471,7 +474,7 @@ const CREATE_AGAIN: &str = r#"
 
 /// Returns the timeline's lines on removed offsets, after these steps have followed a group's last commit.
 fn removals_of_offsets(steps: &str) -> Vec<String> {
-    let file = behind_observer(&format!(
+    let file = parse(&format!(
         r#"{{
             "cluster": {{ "brokers": 3, "config": {{
                 "offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 1000
@@ -486,7 +489,8 @@ fn removals_of_offsets(steps: &str) -> Vec<String> {
             "steps": [{{ "wait": "10s" }}, {{ "stop": "reader" }}, {{ "wait": "1s" }}, {steps}]
         }}"#
     ));
-    let report = runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    let report =
+        runner::run(&file.variant(None).unwrap(), &behind(PassiveObserver::default(), 1)).unwrap().report;
 
     let lines = report.timeline.iter().map(|entry| entry.text.to_string());
     lines.filter(|text| text.contains("its offsets")).collect()

@@ -9,7 +9,7 @@ use apache::compare::{self, Comparison, Options};
 use rayon::prelude::*;
 use scenario::{Scenario, ScenarioFile};
 use serde_json::{Value, json};
-use sim::runner::RunOptions;
+use sim::runner::Setup;
 
 /// The default of `--core-seeds`.
 const CORE_SEEDS: u64 = 200;
@@ -28,13 +28,21 @@ fn parse(text: String) -> ScenarioFile {
 }
 
 fn fix(file: &ScenarioFile, variant: Option<&str>, seed: u64) -> ScenarioFile {
-    compare::fix(file, variant, &[], &RunOptions::of_seed(seed)).unwrap_or_else(|error| panic!("{error}"))
+    compare::fix(file, variant, &[], &Setup::of_seed(seed)).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn compare(fixed: &ScenarioFile, others: &[Scenario], seed: u64, max_seeds: u64) -> Comparison {
-    let options =
-        Options { seed, seed_of_releases: seed + OTHER_SEEDS, max_seeds, handle: Default::default() };
-    compare::compare(&fixed.variant(None).unwrap(), others, &options).unwrap().unwrap()
+    let options = Options {
+        addons: Default::default(),
+        seed,
+        seed_of_releases: seed + OTHER_SEEDS,
+        max_seeds,
+        handle: Default::default(),
+    };
+    let on_release =
+        |scenario: &Scenario| compare::OnRelease { scenario: scenario.clone(), addons: Default::default() };
+    let others = Vec::from_iter(others.iter().map(on_release));
+    compare::compare(&fixed.variant(None).unwrap(), &others, &options).unwrap().unwrap()
 }
 
 fn cluster(brokers: u32, controllers: Value) -> Value {
@@ -260,7 +268,7 @@ fn a_start_of_chaos_waits_for_a_slower_shutdown() {
     });
     let fixed = fix(&parse(document.to_string()), None, 1);
     let slow = fixed.with_overrides(None, &[r#"/cluster/host={"fsync":"300ms"}"#.to_owned()]).unwrap();
-    let steps = sim::runner::run(&slow, &RunOptions::of_seed(1)).unwrap().report.steps;
+    let steps = sim::runner::run(&slow, &Setup::of_seed(1)).unwrap().report.steps;
 
     assert!(steps.iter().all(|step| step.held == Some(true)), "{steps:#?}");
     let has_waited =

@@ -8,7 +8,7 @@ use account::RunReport;
 use apache::observer::PassiveObserver;
 use broker_core::event::Event;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use wire::sans_io::Nanos;
 use world::disk::Files;
 use world::{ClusterObserver, NodeView, Observation, ObservedNodes, SimTime};
@@ -49,13 +49,14 @@ fn run(frozen_from: SimTime, steps: Value) -> RunReport {
 
 fn run_on(cluster: Value, (node, from): (i32, SimTime), steps: Value) -> RunReport {
     let text = json!({ "cluster": cluster, "steps": steps }).to_string();
-    let mut file = scenario::parse(Path::new("frozen.json"), text).unwrap();
+    let file = scenario::parse(Path::new("frozen.json"), text).unwrap();
     let new_observer =
         Arc::new(move || FrozenNode { observer: PassiveObserver::default(), node, from }.box_clone());
-    file.observed_nodes =
-        Some(ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer });
+    let nodes = ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer };
 
-    runner::run(&file.variant(None).unwrap(), &RunOptions::of_seed(1)).unwrap().report
+    let mut setup = Setup::of_seed(1);
+    setup.addons.nodes = Some(apache::nodes::addon(nodes));
+    runner::run(&file.variant(None).unwrap(), &setup).unwrap().report
 }
 
 fn violations(report: &RunReport) -> Vec<(&str, &str)> {

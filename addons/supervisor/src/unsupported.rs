@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 
 use guest::inspection::{StackDump, ThreadState};
-use guest::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
+use guest::protocol::{Error, Launch, Resume, Slice};
+
+use crate::SupervisorCommand;
 
 #[derive(Debug)]
 pub enum Handle {}

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use account::Verdict;
 use import::{Imported, Options, Source};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, import::ImportError> {
     import::import(sources, &Options { files: &others.to_vec(), profiles: &[], cluster: None })
@@ -28,8 +28,7 @@ fn import_and_run(names: &[&str]) -> String {
     let scenario_file =
         scenario::parse(Path::new("imported.json"), scenario.clone()).expect("the imported scenario parses");
     let scenario_file = scenario_file.variant(None).expect("the default variant exists");
-    let report =
-        runner::run(&scenario_file, &RunOptions::of_seed(1)).expect("the imported scenario runs").report;
+    let report = runner::run(&scenario_file, &Setup::of_seed(1)).expect("the imported scenario runs").report;
     assert_eq!(report.verdict, Verdict::Pass, "{names:?}: {:?}", report.reason);
     for word in texts.lines().filter(|line| !line.trim().starts_with('#')).flat_map(|line| {
         line.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| word.starts_with("KAFKA_"))

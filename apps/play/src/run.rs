@@ -11,7 +11,7 @@ use search::what_if::WhatIf;
 use serde::Deserialize;
 use serde_json::Value;
 use sim::runner::handle::Handle;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 use crate::error::RequestError;
 use crate::{Platform, Simulator, codec};
@@ -70,7 +70,7 @@ impl Simulator {
         let what_if = request.what_if();
         let (scenario, original) = self.prepare(request, &handle)?;
         let reproduce = self.reproduce(request, seed) + &what_if.arguments(&scenario);
-        let options = RunOptions { film: true, reproduce, ..stoppable(seed, &handle) };
+        let options = Setup { reproduce, ..stoppable(seed, &handle).filmed() };
         let mut outcome = run_to_end(&scenario, &options)?;
 
         let original = match &request.before {
@@ -145,13 +145,13 @@ impl Simulator {
         seed: u64,
     ) -> Result<Scenario, RequestError> {
         let scenario = file.with_overrides(variant, set).map_err(|e| RequestError::of_load(e, &file.text))?;
-        let drawn = runner::drawn(&scenario, &RunOptions::of_seed(seed))?;
+        let drawn = runner::drawn(&scenario, &Setup::of_seed(seed))?;
         self.check_platform(&drawn, file)?;
         Ok(drawn)
     }
 
     fn check_platform(&self, drawn: &Scenario, file: &ScenarioFile) -> Result<(), RequestError> {
-        if let Err(refusal) = drawn.check_programs_allowed() {
+        if let Err(refusal) = drawn.check_programs_allowed(None) {
             let remedy =
                 refusal.help("The page cannot run programs: use `highwater run` with --allow-programs.");
             return Err(RequestError::plain(format!("{refusal}\n{remedy}")));
@@ -176,11 +176,11 @@ impl Simulator {
     }
 }
 
-fn stoppable(seed: u64, handle: &Arc<Handle>) -> RunOptions {
-    RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) }
+fn stoppable(seed: u64, handle: &Arc<Handle>) -> Setup {
+    Setup::of_seed(seed).stoppable(handle)
 }
 
-fn run_to_end(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RequestError> {
+fn run_to_end(scenario: &Scenario, options: &Setup) -> Result<Outcome, RequestError> {
     let outcome = runner::run(scenario, options)?;
     match outcome.report.verdict {
         Verdict::Interrupted => Err(RequestError::Stopped),

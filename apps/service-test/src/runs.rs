@@ -7,8 +7,8 @@ use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 use account::scope::Unapplied;
 use account::{Crash, Outcomes, ProgramReport, StepReport, VerbKind, Verdict};
 use checkers::{Detail, ProgramDiagnosis};
+use programs::{Activity, CensusEntry, ProgramsAddon};
 use scenario::fault::Until;
-use scenario::program::ProgramHost;
 use scenario::secrets::Secrets;
 use scenario::{LoadError, Scenario, ScenarioFile};
 use search::shrink::CandidateRun;
@@ -16,11 +16,10 @@ use search::sweep::failure_id::mistake_name;
 use search::sweep::failures::FailureKind;
 use search::sweep::pool::{self, PoolError, StopReason};
 use serde_json::Value;
-use sim::runner::environment::apache;
 use sim::runner::handle::Handle;
-use sim::runner::{self, CensusEntry, RunError, RunFailure, RunOptions};
+use sim::runner::{self, Addons, RunError, RunFailure};
 use wire::sans_io::Nanos;
-use world::ObservedNodes;
+use world::program::ProgramHost;
 
 use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
@@ -38,15 +37,14 @@ const FIRST_INPUT_MARGIN: f64 = 0.1;
 
 /// Runs scenarios. Several threads may share it.
 pub struct Executor {
-    host: Arc<ProgramHost>,
+    /// They have a host, and nodes if the simulated ones are Apache Kafka's.
+    addons: Addons,
     /// Names this build of Highwater.
     build: Arc<str>,
     /// The options that all runs on real nodes share; `None` for the simulator.
     live: Option<live::Options>,
-    /// Set if the simulated nodes are Apache Kafka's.
-    kafka: Option<ObservedNodes>,
     handle: Arc<Handle>,
-    /// See [`RunOptions::catch_up_cutoff`].
+    /// See [`ProgramsAddon::catch_up_cutoff`].
     cutoff: Option<Nanos>,
     /// Returns true once there is no time left for shrinking.
     is_overdue: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -334,19 +332,12 @@ fn invalid_options(error: &LoadError) -> String {
 }
 
 impl Executor {
-    pub fn new(
-        host: Arc<ProgramHost>,
-        build: &str,
-        live: Option<live::Options>,
-        kafka: Option<ObservedNodes>,
-        budget: Option<f64>,
-    ) -> Executor {
+    pub fn new(addons: Addons, build: &str, live: Option<live::Options>, budget: Option<f64>) -> Executor {
         let elapsed = runner::stopwatch();
         Executor {
-            host,
+            addons,
             build: build.into(),
             live,
-            kafka,
             handle: Arc::default(),
             cutoff: None,
             is_overdue: Arc::new(move || budget.is_some_and(|budget| elapsed() >= budget + SHRINKING_GRACE)),
@@ -357,10 +348,9 @@ impl Executor {
     /// Returns an executor whose runs can be cancelled separately.
     pub fn fork(&self) -> Executor {
         Executor {
-            host: self.host.clone(),
+            addons: self.addons.clone(),
             build: self.build.clone(),
             live: self.live.clone(),
-            kafka: self.kafka.clone(),
             handle: Arc::default(),
             cutoff: self.cutoff,
             is_overdue: self.is_overdue.clone(),
@@ -373,7 +363,11 @@ impl Executor {
     }
 
     pub fn host(&self) -> &Arc<ProgramHost> {
-        &self.host
+        self.addons.host.as_ref().expect("a test may run its programs")
+    }
+
+    pub fn addons(&self) -> &Addons {
+        &self.addons
     }
 
     pub fn build(&self) -> &str {
@@ -390,9 +384,8 @@ impl Executor {
     }
 
     pub fn parse(&self, path: &Path, text: String) -> Result<(ScenarioFile, Scenario), ExecuteError> {
-        let mut file = scenario::parse_generated_on(path, text, self.kafka.as_ref())?;
-        file.program_host = Some(self.host.clone());
-        let scenario = apache::checked_scenario(&file)?;
+        let file = self.addons.parse_generated(path, text)?;
+        let scenario = self.addons.checked_scenario(&file)?;
         Ok((file, scenario))
     }
 
@@ -404,8 +397,10 @@ impl Executor {
         let (_, scenario) = self.load(&setup.options.file_name(seed), &setup.document(&episodes))?;
         let handle = Some(self.handle.clone());
         if let Some(shared) = &self.live {
-            let live::Outcome { report, findings, .. } =
-                live::run(&scenario, &live::Options { seed, handle, ..shared.clone() })?;
+            let live::Outcome { report, findings, .. } = live::run(
+                &scenario,
+                &live::Options { seed, handle, addons: self.addons.clone(), ..shared.clone() },
+            )?;
             let result = CandidateRun { report, waits: Vec::new(), failure: None };
             return Ok(Run {
                 diagnoses: findings.iter().map(diagnoses).collect(),
@@ -413,9 +408,11 @@ impl Executor {
             });
         }
 
-        let options =
-            RunOptions { handle, census: true, catch_up_cutoff: self.cutoff, ..RunOptions::of_seed(seed) };
+        let mut options = runner::Setup::new(seed, &self.addons).stoppable(&self.handle);
+        options.addons.clients =
+            Some(Arc::new(ProgramsAddon { takes_census: true, catch_up_cutoff: self.cutoff }));
         let mut outcome = runner::run(&scenario, &options)?;
+        let mut activity = Activity::of(&outcome);
 
         // The faults of a test are meant to make programs wait. That is no finding, and must not tell failures apart.
         let programs: Vec<String> = scenario.programs().flat_map(|(client, _)| client.processes()).collect();
@@ -425,14 +422,14 @@ impl Executor {
 
         Ok(Run {
             diagnoses: outcome.findings.iter().map(diagnoses).collect(),
-            census: std::mem::take(&mut outcome.census),
-            starts: outcome.starts.remove(&setup.options.name).unwrap_or_default(),
+            census: activity.census,
+            starts: activity.starts.remove(&setup.options.name).unwrap_or_default(),
             mistakes: outcome
                 .findings
                 .iter()
                 .map(|finding| mistake_name(&finding.violation.detail))
                 .collect(),
-            is_cut_off: outcome.is_cut_off,
+            is_cut_off: activity.is_cut_off,
             failure_kind: FailureKind::of(&outcome),
             ..Run::new(setup, episodes, outcome.into(), scenario.secrets.clone())
         })
@@ -445,7 +442,8 @@ impl Executor {
         }
         let path = run.setup.options.file_name(run.seed());
         let (_, scenario) = self.load(&path, &run.setup.document(&run.episodes)).ok()?;
-        let options = RunOptions { output: true, ..RunOptions::of_seed(run.seed()) };
+        let mut options = runner::Setup::new(run.seed(), &self.addons);
+        options.recorders.output = true;
 
         let mut outcome = runner::run(&scenario, &options).ok()?;
         // Without stacks, the output is still worth saving.

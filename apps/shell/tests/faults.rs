@@ -54,8 +54,7 @@ fn assert_replays(shell: &mut Shell) {
     let (name, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{}", reply.text));
     let file = scenario::parse(Path::new(&name), text).unwrap_or_else(|error| panic!("{error}"));
     let scenario = file.variant(None).expect("the session is valid");
-    let outcome =
-        sim::runner::run(&scenario, &sim::runner::RunOptions::of_seed(7)).expect("the session runs");
+    let outcome = sim::runner::run(&scenario, &sim::runner::Setup::of_seed(7)).expect("the session runs");
     assert_eq!(outcome.report.verdict, account::Verdict::Pass, "{:?}", outcome.report.reason);
     assert!(reply.text.contains(&outcome.trail.end), "{}", reply.text);
 }

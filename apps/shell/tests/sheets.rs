@@ -147,7 +147,7 @@ fn digests(shell: &mut Shell) -> (String, String) {
     let output = reply.text.trim().rsplit(' ').next().unwrap_or_default().to_owned();
     let (name, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{}", reply.text));
     let sheet = scenario::parse(Path::new(&name), text).unwrap_or_else(|e| panic!("{e}"));
-    let options = sim::runner::RunOptions::of_seed(7);
+    let options = sim::runner::Setup::of_seed(7);
     let outcome = sim::runner::run(&sheet.variant(None).unwrap(), &options).unwrap();
     assert_eq!(outcome.report.verdict, account::Verdict::Pass, "{:?}", outcome.report.reason);
     (output, outcome.trail.end)

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex};
 use apache::release::{Context, JavaClient, Release, ReleaseError, Source};
 use scenario::diagnostic::Diagnostic;
 use scenario::{Scenario, ScenarioFile};
+use sim::runner::Addons;
 use sim::runner::handle::Handle;
+use supervisor::SupervisorCommand;
 
 use super::{out, programs, wait};
 use crate::Error;
@@ -44,7 +46,7 @@ fn prepare<T: Send>(
 ) -> Result<T, (u8, String)> {
     let handle = Arc::new(Handle::default());
     let load = || {
-        let supervisor = programs::host(Path::new(".")).supervisor;
+        let supervisor = SupervisorCommand::of_highwater(Path::new(programs::OWN_EXECUTABLE));
         work(&Context { supervisor, build: crate::version::HASH, handle: &handle, announce: &out::eprintln })
     };
     wait::for_run(&handle, true, load).map_err(|error| match error {
@@ -54,8 +56,8 @@ fn prepare<T: Send>(
 }
 
 /// Checks that the release on which a scenario runs supports everything that it uses.
-pub fn check(scenario: &Scenario, file: &ScenarioFile) -> Result<(), Error> {
-    sim::runner::environment::apache::check(scenario, &file.text).map_err(|problem| refusal(&problem, file))
+pub fn check(scenario: &Scenario, addons: &Addons, file: &ScenarioFile) -> Result<(), Error> {
+    addons.check_nodes(scenario, &file.text).map_err(|problem| refusal(&problem, file))
 }
 
 /// Returns the error for a part of a file that the chosen nodes do not support.

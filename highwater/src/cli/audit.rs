@@ -9,7 +9,7 @@ use search::plans::{Aim, Entrance, FaultPlan, PlanSearch, Probe, SearchOptions, 
 use search::survival::claims_of;
 use search::survival::report::AuditCommands;
 use search::sweep::plan::{self, Plan};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Addons, Setup};
 
 use super::forecast::Forecast;
 use super::groups::changes::{Edits, warn_of_overrides};
@@ -152,7 +152,7 @@ fn sweep_of(args: &AuditArgs, input: &AuditInput) -> Result<Plan, String> {
         let applied = source::apply(&file, variant, &input.scenario.overrides(set), &args.edits.mutants);
         applied.map(|(scenario, _)| scenario).map_err(|error| error.message)
     };
-    let cases = plan::cases(&[variant], &args.edits.overrides, &[], "", apply)?;
+    let cases = plan::cases(&input.scenario.addons, &[variant], &args.edits.overrides, &[], "", apply)?;
 
     match cases[0].scenario.has_named_clusters() {
         true if input.origins.is_some() => Err(several_quorums(args, input)),
@@ -172,7 +172,7 @@ fn sweep_of(args: &AuditArgs, input: &AuditInput) -> Result<Plan, String> {
 }
 
 fn search_of(sweep: &Plan, options: &SearchOptions) -> Result<PlanSearch, String> {
-    PlanSearch::new(&sweep.cases[0].scenario, 0, sweep.seeds.first(), options)
+    PlanSearch::new(&sweep.cases[0].scenario, &sweep.cases[0].addons, 0, sweep.seeds.first(), options)
         .map_err(|error| error.to_string())
 }
 
@@ -321,22 +321,23 @@ fn replay(
     }
     let mut file = input.scenario.file.with_text(text).map_err(|error| error.to_string())?;
     file.name = format!("{}-{name}", file.name);
-    file.observed_nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
+    let nodes = args.kafka.nodes(&file).map_err(|(_, error)| error)?;
+    let addons = Addons { nodes, ..input.scenario.addons.clone() };
     let mut scenario = file.variant(None).map_err(|error| error.to_string())?;
     scenario.secrets = search.source.scenario.secrets.clone();
-    apache::check(&scenario, &file).map_err(|error| error.to_string())?;
+    apache::check(&scenario, &addons, &file).map_err(|error| error.to_string())?;
 
     let seed = search.seed;
-    Forecast::default().runs(&scenario, seed, 1).admit_serial()?;
+    Forecast::default().on(&addons).runs(&scenario, seed, 1).admit_serial()?;
     let reproduce = format!(
         "{command} --seeds {seed}..{seed} --replay {}{}",
         quote_argument(&name),
         args.kafka.arguments()
     );
-    let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+    let options = Setup { reproduce, ..Setup::new(seed, &addons) };
     let mut outcome = runner::run(&scenario, &options).map_err(|error| format!("error: {error}"))?;
     let result;
-    if scenario.observed_nodes.is_some() {
+    if addons.nodes.is_some() {
         // Each further run of Apache Kafka would take a minute.
         (result, outcome) = replayed.judge_observed(outcome).map_err(|error| error.to_string())?;
     } else {

@@ -15,8 +15,8 @@ use reports::terminal::Verbosity;
 use scenario::text::quote_path;
 use scenario::{Checker, Implementation, Scenario, ScenarioFile};
 use search::sweep::pool;
-use sim::runner::RunOptions;
 use sim::runner::handle::Handle;
+use sim::runner::{Addons, Setup};
 
 use super::forecast::Forecast;
 use super::groups::changes::{Edits, warn_of_overrides};
@@ -87,7 +87,7 @@ impl CompareArgs {
             self.core_seeds
         );
         line += &self.edits.arguments(scenario);
-        line += scenario.allow_flag();
+        line += scenario.allow_flag(self.programs.allow_programs);
         line.extend(self.sources().iter().map(nodes::argument));
         line.extend(self.kafka_jar.iter().map(|jar| format!(" --kafka-jar {}", quote_path(jar))));
         line.extend(self.java_client.then_some(" --java-client"));
@@ -113,11 +113,11 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
     let seed = args.seed.given.or(input.seed()).unwrap_or(1);
     let (original, overrides) = args.edits.apply_to(&input)?;
     warn_of_overrides(&original);
-    check(&original, file)?;
+    check(&original, &input.addons, file)?;
     Forecast::default().runs(&original, seed, 1).admit_serial()?;
 
     let handle = Arc::new(Handle::default());
-    let first_run = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) };
+    let first_run = Setup::new(seed, &input.addons).stoppable(&handle);
     let fix = || compare::fix(file, original.variant.as_deref(), &overrides, &first_run);
     let fixed = wait::for_run(&handle, args.reports.json, fix);
     if pool::interrupted() {
@@ -145,22 +145,30 @@ fn run(args: &CompareArgs) -> Result<u8, String> {
             Err((INTERRUPTED, _)) => return interrupted(args),
             Err((_, error)) => return Err(error),
         };
-        check(&Scenario { observed_nodes: Some(nodes.clone()), ..original.clone() }, file)?;
-        let on_release = Scenario { observed_nodes: Some(nodes), ..on_core.clone() };
-        check(&on_release, &fixed)
+        let addons = Addons { nodes: Some(::apache::nodes::addon(nodes)), ..input.addons.clone() };
+        check(&original, &addons, file)?;
+        check(&on_core, &addons, &fixed)
             .map_err(|error| format!("{error}\n  = note: these lines are those of the file of --save"))?;
+        let on_release = compare::OnRelease { scenario: on_core.clone(), addons };
         releases.push(match java {
-            Some(java) => compare::with_java_client(&on_release, &java),
+            Some(java) => compare::with_java_client(on_release, &java),
             None => on_release,
         });
     }
 
     let of_core = Forecast::new(true).runs_like(&on_core, seed, args.core_seeds.min(EXPECTED_CORE_SEEDS));
-    let jobs =
-        releases.iter().fold(of_core, |all, release| all.runs(release, seed, 1)).admit(args.jobs, None)?;
+    let jobs = releases
+        .iter()
+        .fold(of_core, |all, release| all.on(&release.addons).runs(&release.scenario, seed, 1))
+        .admit(args.jobs, None)?;
     let threads = pool::threads(jobs).map_err(|error| format!("error: {error}"))?;
-    let options =
-        Options { seed, seed_of_releases: seed, max_seeds: args.core_seeds, handle: handle.clone() };
+    let options = Options {
+        addons: input.addons.clone(),
+        seed,
+        seed_of_releases: seed,
+        max_seeds: args.core_seeds,
+        handle: handle.clone(),
+    };
     let result = wait::for_run(&handle, args.reports.json, || {
         threads.install(|| compare::compare(&on_core, &releases, &options))
     });
@@ -183,8 +191,8 @@ fn interrupted(args: &CompareArgs) -> Result<u8, String> {
 }
 
 /// Checks that the nodes of one side support the scenario.
-fn check(scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
-    sim::runner::environment::apache::check(scenario, &file.text).map_err(|mut problem| {
+fn check(scenario: &Scenario, addons: &Addons, file: &ScenarioFile) -> Result<(), String> {
+    addons.check_nodes(scenario, &file.text).map_err(|mut problem| {
         // The advice to choose other nodes is for commands that have only one side.
         if problem.help.as_ref().is_some_and(|help| help.contains("--kafka")) {
             problem =

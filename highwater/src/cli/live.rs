@@ -5,6 +5,7 @@ use std::sync::Arc;
 use account::RunReport;
 use live::NodeKind;
 use scenario::{Scenario, ScenarioFile};
+use sim::runner::Addons;
 use sim::runner::handle::Handle;
 
 use super::run::RunArgs;
@@ -40,6 +41,7 @@ pub fn warn_of_taken_ports(options: &live::Options, scenario: &Scenario) {
 pub fn run(
     args: &RunArgs,
     scenario: &Scenario,
+    addons: &Addons,
     seed: u64,
     reproduce: String,
     handle: &Arc<Handle>,
@@ -49,6 +51,7 @@ pub fn run(
     let options = live::Options {
         seed,
         kafka_home,
+        addons: addons.clone(),
         reproduce,
         history,
         output: args.output.is_some(),

@@ -245,7 +245,7 @@ fn describe(error: &clap::Error, arguments: &[OsString]) -> String {
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
-    if matches!(&arguments[..], [_, only] if only == world::program::SUPERVISE_ARGUMENT) {
+    if matches!(&arguments[..], [_, only] if only == supervisor::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
     #[cfg(unix)]

@@ -17,7 +17,7 @@ use super::{apache, files, film, out};
 use crate::write::{Kind, Output};
 use account::Verdict;
 use scenario::text::quote_path;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use user_files::{InputKind, ReadError};
 
 /// The seed of a page's runs, which is also the page's own default.
@@ -212,19 +212,19 @@ pub(super) fn record_films(input: &Input, runs: &PageRuns) -> Result<Vec<Recordi
 
 /// Runs a scenario and returns its film, including explanations of any violations.
 fn record_film(input: &Input, changes: &Changes, runs: &PageRuns) -> Result<Recording, String> {
-    let Input { argument: path, file, .. } = input;
+    let Input { argument: path, file, addons, .. } = input;
     let (scenario, overrides) = changes.apply_to(input)?;
-    apache::check(&scenario, file).map_err(|error| error.message)?;
+    apache::check(&scenario, addons, file).map_err(|error| error.message)?;
     if !changes.edits.overrides.is_empty() {
         warn_of_overrides(&scenario);
     }
 
     let seed = runs.seed.given.or(input.seed()).unwrap_or(DEFAULT_SEED);
-    Forecast::new(true).runs(&scenario, seed, 1).admit_serial()?;
+    Forecast::new(true).on(addons).runs(&scenario, seed, 1).admit_serial()?;
     let arguments = changes.arguments(&scenario) + &runs.kafka.arguments();
     let reproduce = format!("highwater run {} --seed {seed}{arguments}", quote_path(path));
 
-    let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
+    let options = Setup { reproduce, ..Setup::new(seed, addons).filmed() };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;
     Repetition::of(input, &scenario, &overrides, seed).judge(

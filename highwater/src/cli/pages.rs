@@ -10,7 +10,7 @@ use search::sweep::plan::Plan;
 use search::sweep::pool;
 use search::sweep::totals::SweepTotals;
 use serde_json::{Value, json};
-use sim::runner::{self, Outcome, RunError, RunOptions};
+use sim::runner::{self, Addons, Outcome, RunError, Setup};
 use wire::sorted::SortedSet;
 
 use super::groups::changes::Changes;
@@ -60,8 +60,16 @@ pub fn write(
         let applied = changes.apply(&input.file, case.variant.as_deref(), &set);
         let (scenario, set) = applied.map_err(|error| error.to_string())?;
         let reproduce = plan.reproduce(seed, index);
-        PageRun { scenario: &scenario, text: &input.file.text, set: &set, seed, case: index, reproduce }
-            .write(dir.join(name))
+        PageRun {
+            scenario: &scenario,
+            addons: &case.addons,
+            text: &input.file.text,
+            set: &set,
+            seed,
+            case: index,
+            reproduce,
+        }
+        .write(dir.join(name))
     };
     totals.by_scenario(plan).into_iter().flat_map(|(_, own)| own.failures.examples(limit)).map(page).collect()
 }
@@ -69,6 +77,7 @@ pub fn write(
 /// A run that gets a page.
 pub struct PageRun<'a> {
     pub scenario: &'a Scenario,
+    pub addons: &'a Addons,
     /// The text of the scenario's file, and the overrides that were applied to it.
     pub text: &'a str,
     pub set: &'a [String],
@@ -80,8 +89,8 @@ pub struct PageRun<'a> {
 impl PageRun<'_> {
     /// Repeats the run with a film, and writes the page.
     pub fn write(self, path: PathBuf) -> Result<Page, String> {
-        let PageRun { scenario, text, set, seed, case, reproduce } = self;
-        let options = RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(seed) };
+        let PageRun { scenario, addons, text, set, seed, case, reproduce } = self;
+        let options = Setup { reproduce: reproduce.clone(), ..Setup::new(seed, addons).filmed() };
         let (file, report) = match investigated(scenario, &options) {
             Err(RunError::Crash(_)) => (Err("a run that stops on an assertion has no film".to_owned()), None),
             Err(error) => return Err(format!("error: seed {seed}: {error}")),
@@ -95,7 +104,7 @@ impl PageRun<'_> {
 }
 
 /// Makes a run, and the reruns that show the causes and fixes of its findings.
-fn investigated(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
+fn investigated(scenario: &Scenario, options: &Setup) -> Result<Outcome, RunError> {
     let mut outcome = runner::run(scenario, options)?;
     search::investigate(scenario, options, &mut outcome, search::Effort::Budgeted)?;
     Ok(outcome)
@@ -103,15 +112,15 @@ fn investigated(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, Ru
 
 /// Repeats a run that gets no page, only to explain it. Skips scenarios with programs or on Apache Kafka, which are slow,
 /// and all runs after ^C. Errors are ignored: the sweep already has this run's verdict, and only the explanation is lost.
-pub fn explain(scenario: &Scenario, seed: u64, reproduce: String) -> Option<RunReport> {
+pub fn explain(scenario: &Scenario, addons: &Addons, seed: u64, reproduce: String) -> Option<RunReport> {
     // `programs` omits those that a swarm draws, so check the flag that allows them too.
-    let has_programs = scenario.programs().next().is_some() || !scenario.allow_flag().is_empty();
-    let is_expensive = has_programs || scenario.distribution().is_some();
+    let has_programs = scenario.programs().next().is_some() || !addons.allow_flag(scenario).is_empty();
+    let is_expensive = has_programs || addons.distribution().is_some();
     if is_expensive || pool::interrupted() {
         return None;
     }
 
-    let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+    let options = Setup { reproduce, ..Setup::new(seed, addons) };
     Some(investigated(scenario, &options).ok()?.report)
 }
 
@@ -135,7 +144,12 @@ pub fn reruns(plan: &Plan, totals: &SweepTotals, pages: &[Page], limit: usize) -
     // The groups come first, since the terminal shows only those.
     for (seed, case) in of_groups.into_iter().chain(behind_invariants).take(limit) {
         if !reruns.contains_key(&(seed, case))
-            && let Some(report) = explain(&plan.cases[case].scenario, seed, plan.reproduce(seed, case))
+            && let Some(report) = explain(
+                &plan.cases[case].scenario,
+                &plan.cases[case].addons,
+                seed,
+                plan.reproduce(seed, case),
+            )
         {
             reruns.insert((seed, case), report);
         }

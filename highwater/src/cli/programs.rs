@@ -5,10 +5,15 @@ use std::sync::Arc;
 
 use clap::Args;
 use scenario::ScenarioFile;
-use scenario::program::{OWN_VALUE, ProgramHost};
+use scenario::program::OWN_VALUE;
 use serde_json::Value;
+use sim::runner::Addons;
+use world::program::ProgramHost;
 
 use super::test::variables;
+
+/// This link keeps working if the executable is replaced during a sweep.
+pub const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
 /// The option of all commands that can run programs.
 #[derive(Args, Clone, Copy, Debug, Default)]
@@ -19,36 +24,27 @@ pub struct Permission {
 }
 
 impl Permission {
-    /// Lets the programs of a file run in its folder, if the flag was given.
-    pub fn grant(self, file: ScenarioFile) -> ScenarioFile {
-        let dir = file.dir();
-        self.grant_in(file, &dir)
-    }
-
-    /// Like [`Permission::grant`], for a file whose folder is `dir`.
-    pub fn grant_in(self, mut file: ScenarioFile, dir: &Path) -> ScenarioFile {
-        file.program_host = self.allow_programs.then(|| {
+    /// Returns the add-ons with which the programs of a file run in `dir`, if the flag was given.
+    pub fn addons(self, file: &ScenarioFile, dir: &Path) -> Addons {
+        programs::addons(self.allow_programs.then(|| {
             let mut host = host(dir);
             if file.text.contains(OWN_VALUE) {
-                host.given = variables::for_scenario(&file, dir);
+                host.given = variables::for_scenario(file, dir);
             }
             Arc::new(host)
-        });
-        file
+        }))
     }
 }
 
 /// Returns the permission to run programs in `dir`, with this executable as their supervisor.
 pub fn host(dir: &Path) -> ProgramHost {
-    // This link keeps working if the executable is replaced during a sweep.
-    let own = Path::new("/proc/self/exe");
-    ProgramHost::new(own, dir)
+    programs::host(Path::new(OWN_EXECUTABLE), dir)
 }
 
 /// Fails if a file has programs, for a command that cannot run them.
 pub fn refuse(command: &str, file: &ScenarioFile) -> Result<(), String> {
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
-    scenario.check_programs_allowed().map_err(|refusal| {
+    scenario.check_programs_allowed(None).map_err(|refusal| {
         let help =
             format!("`highwater {command}` cannot run programs; use `highwater run` with --allow-programs");
         format!("error: {refusal}\n  = help: {}", refusal.help(&help))

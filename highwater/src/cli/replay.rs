@@ -38,11 +38,11 @@ impl Repetition {
 
         match &input.stored {
             Stored::Record(record) if seed != record.seed => Repetition::Scenario,
-            Stored::Record(record) => match compare_builds(record, &input.file) {
+            Stored::Record(record) => match compare_builds(record, input) {
                 true => Repetition::Exact,
                 false => Repetition::OtherBuild,
             },
-            Stored::Failure(failure) if scenario.distribution().is_some() == failure.was_on_kafka() => {
+            Stored::Failure(failure) if input.addons.distribution().is_some() == failure.was_on_kafka() => {
                 Repetition::Scenario
             }
             Stored::Failure(_) | Stored::Session { .. } | Stored::Nothing => Repetition::None,
@@ -64,10 +64,10 @@ impl Repetition {
 
         let Some(mut replay) = compare(input, outcome) else { return };
         if replay.result == ReplayResult::NotReproduced {
-            let is_slow = scenario.programs().next().is_some() || scenario.distribution().is_some();
+            let is_slow = scenario.programs().next().is_some() || input.addons.distribution().is_some();
             let seeds = if is_slow { SEARCHED_SLOW_SEEDS } else { SEARCHED_SEEDS };
             let file = quote_path(&input.argument);
-            let permission = scenario.allow_flag();
+            let permission = input.addons.allow_flag(scenario);
             // Only the sweep of a record would go on after another failure.
             let until = if input.record().is_some() { " --until-violation" } else { "" };
             replay.sweep =
@@ -162,12 +162,12 @@ fn compare(input: &Input, outcome: &Outcome) -> Option<ReplayReport> {
     Some(ReplayReport { result, recorded_verdict, recorded_failure, same_digest, sweep: None })
 }
 
-/// Returns whether a file runs with the build and the releases of its record, and says on standard error if not.
-pub fn compare_builds(record: &Record, file: &scenario::ScenarioFile) -> bool {
+/// Returns whether an input runs with the build and the releases of its record, and says on standard error if not.
+pub fn compare_builds(record: &Record, input: &Input) -> bool {
     let recorded_with = describe_build(&record.build, record.kafka.as_ref());
     let build = describe_build(
         &super::record::build(),
-        file.observed_nodes.as_ref().and_then(RecordedKafka::of).as_ref(),
+        input.addons.observed_nodes().and_then(RecordedKafka::of).as_ref(),
     );
     let same_build = build == recorded_with;
     if !same_build {

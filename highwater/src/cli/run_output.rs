@@ -6,7 +6,7 @@ use account::{Answer, RunReport};
 use reports::terminal::{self, Opening, Verbosity};
 use scenario::Scenario;
 use sim::runner::handle::Handle;
-use sim::runner::{Outcome, RunOptions};
+use sim::runner::{Filming, Outcome, Setup};
 
 use super::wait::{self, KnownVerdict};
 use super::{answer, out};
@@ -29,15 +29,14 @@ impl RunOutput {
         RunOutput { form: if json { Form::Json } else { Form::Text(verbosity) }, printed: None }
     }
 
-    /// Adds to the options of a run what its report needs, so that no further run is made for it.
-    pub fn extend_options(&self, scenario: &Scenario, options: &mut RunOptions) {
+    /// Adds to the setup of a run what its report needs, so that no further run is made for it.
+    pub fn extend_setup(&self, scenario: &Scenario, setup: &mut Setup) {
         if !matches!(self.form, Form::Text(verbosity) if answer::is_wanted(scenario, verbosity)) {
             return;
         }
 
-        if !options.film && !options.frame_bytes {
-            options.film = true;
-            options.max_film_frames = Some(answer::MAX_FRAMES);
+        if setup.recorders.film == Filming::Off {
+            setup.recorders.film = Filming::UpToFrames(answer::MAX_FRAMES);
         }
     }
 

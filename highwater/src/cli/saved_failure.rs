@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use account::{RunReport, Verdict};
-use scenario::{Scenario, ScenarioFile};
+use scenario::Scenario;
 use search::sweep::failure_id::has_missed_fault;
 use service_test::saved_failure::{SavedFailure, Timing};
 use sim::runner::handle::Handle;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
+use super::input::Input;
 use super::record;
 
 /// The result of the other timings.
@@ -33,7 +34,7 @@ pub fn note_on_other_run(failure: &SavedFailure) -> String {
 /// Tries the other timings if the first run, with the recorded seed, has neither failed nor been the recorded run.
 pub fn retry(
     failure: &SavedFailure,
-    file: &ScenarioFile,
+    input: &Input,
     scenario: &Scenario,
     first: &RunReport,
     handle: &Arc<Handle>,
@@ -42,7 +43,8 @@ pub fn retry(
     if !has_missed && (first.verdict != Verdict::Pass || first.digest == failure.digest) {
         return Ok(None);
     }
-    let changes = failure.changes(scenario, &record::build());
+    let Input { file, addons, .. } = input;
+    let changes = failure.changes(scenario, addons, &record::build());
     let retrial =
         |timing, text: String| Retrial { timing, note: format!("{changes} {text}"), is_interrupted: false };
 
@@ -51,7 +53,7 @@ pub fn retry(
     for timing in failure.timings(&document) {
         let scenario =
             file.with_overrides(None, timing.delay.as_slice()).map_err(|error| error.to_string())?;
-        let options = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(timing.seed) };
+        let options = Setup::new(timing.seed, addons).stoppable(handle);
         let report = runner::run(&scenario, &options).map_err(|error| format!("error: {error}"))?.report;
         match report.verdict {
             Verdict::Interrupted => {

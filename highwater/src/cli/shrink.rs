@@ -3,7 +3,6 @@
 use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use account::plain::sanitize;
 use account::replay::ReplayReport;
@@ -23,12 +22,10 @@ use super::replay::Repetition;
 use super::{INTERRUPTED, files, json, out, programs, replay};
 use crate::write::{self, Kind, Output, RESULTS_FOLDER, Readers};
 use scenario::Scenario;
-use scenario::program::ProgramHost;
 use scenario::text::quote_path;
 use search::shrink::{FailedRun, Goal, Limits, Progress, Shrunk, ShrunkFile, Target};
 use search::sweep::pool;
-use sim::runner::{self, RunOptions};
-use world::ObservedNodes;
+use sim::runner::{self, Addons, Setup};
 
 /// A result with more steps than this is hard to read, so a hint is printed.
 const MAX_READABLE_STEPS: usize = 10;
@@ -73,17 +70,12 @@ pub struct Origin {
     pub document: Value,
     pub seed: u64,
     pub reproduce: String,
-    pub program_host: Option<Arc<ProgramHost>>,
-    pub kafka: Option<ObservedNodes>,
+    pub addons: Addons,
 }
 
 impl Origin {
     fn failed_run(&self) -> FailedRun<'_> {
-        let target = Target {
-            program_host: self.program_host.clone(),
-            kafka: self.kafka.clone(),
-            ..Target::of_seed(self.seed)
-        };
+        let target = Target { addons: self.addons.clone(), ..Target::of_seed(self.seed) };
         FailedRun { name: &self.name, document: &self.document, target, reproduce: &self.reproduce }
     }
 }
@@ -98,6 +90,7 @@ pub fn shrink(args: &ShrinkArgs) -> Result<u8, String> {
     files::check(&[args.what.as_path()], &[("--out", args.out.as_ref(), Kind::Scenario)])?;
     // Only the budget limits the number of candidates.
     let jobs = Forecast::default()
+        .on(&input.addons)
         .runs_like(&scenario, origin.seed, u64::MAX)
         .admit(args.jobs, Some(args.budget))?;
     if input.failure().is_some() && replay::is_stored_scenario(&input, &scenario, &overrides) {
@@ -114,7 +107,7 @@ pub fn shrink(args: &ShrinkArgs) -> Result<u8, String> {
 /// Says if the run lacks the stored failure, since the result would otherwise be taken for that one.
 fn warn_unless_reproduced(args: &ShrinkArgs, input: &Input, scenario: &Scenario, seed: u64) {
     // The shrinker reports a run that cannot be made.
-    let Ok(mut outcome) = runner::run(scenario, &RunOptions::of_seed(seed)) else { return };
+    let Ok(mut outcome) = runner::run(scenario, &Setup::new(seed, &input.addons)) else { return };
     Repetition::Scenario.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
 
     if let Some(ReplayReport { recorded_failure: Some(failure), sweep: Some(sweep), .. }) =
@@ -157,12 +150,12 @@ fn origin(args: &ShrinkArgs, input: &Input) -> Result<(Origin, Scenario, Vec<Str
         format!("error: {shown} is a scenario, so a seed is required\n  = help: add --seed N, as in the command that reproduces the run")
     })?;
     if let Some(record) = input.record().filter(|record| record.kafka.is_some()) {
-        replay::compare_builds(record, &input.file);
+        replay::compare_builds(record, input);
     }
 
     let (scenario, overrides) = changes.apply_to(input)?;
     let file = &input.file;
-    apache::check(&scenario, file).map_err(|error| error.message)?;
+    apache::check(&scenario, &input.addons, file).map_err(|error| error.message)?;
     warn_of_overrides(&scenario);
 
     let document = file.document(scenario.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
@@ -172,8 +165,7 @@ fn origin(args: &ShrinkArgs, input: &Input) -> Result<(Origin, Scenario, Vec<Str
         document,
         seed,
         reproduce: format!("highwater run {} --seed {seed}{options}", quote_path(&args.what)),
-        program_host: file.program_host.clone(),
-        kafka: file.observed_nodes.clone(),
+        addons: input.addons.clone(),
     };
     Ok((origin, scenario, overrides))
 }

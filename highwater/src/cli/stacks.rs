@@ -2,7 +2,7 @@
 
 use clap::Args;
 use scenario::{Duration, Scenario};
-use sim::runner::{Outcome, RunOptions};
+use sim::runner::{Outcome, Setup};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub struct StacksArgs {
@@ -24,9 +24,9 @@ impl StacksArgs {
         Ok(())
     }
 
-    pub fn add(self, scenario: &Scenario, options: &RunOptions, outcome: &mut Outcome) -> Result<(), String> {
+    pub fn add(self, scenario: &Scenario, setup: &Setup, outcome: &mut Outcome) -> Result<(), String> {
         let Some(at) = self.stacks_at else { return Ok(()) };
-        search::stacks::add_at(scenario, options, outcome, at).map_err(|error| format!("error: {error}"))
+        search::stacks::add_at(scenario, setup, outcome, at).map_err(|error| format!("error: {error}"))
     }
 }
 

@@ -254,7 +254,7 @@ fn fingerprint(args: &SweepArgs, input: &Input, reach: Reach) -> String {
         let mut parts = [changes.with_loss_rule(&overrides), changes.edits.mutants.clone()].concat();
         parts.extend(identity);
         parts.extend((reach == Reach::AllLayers).then(|| "in all layers".to_owned()));
-        input.file.fingerprint(&parts)
+        input.file.fingerprint(&parts, input.addons.observed_nodes())
     };
     let stored = args.plans.identity_without_subjects().map(|identity| with_plans(Some(identity)));
     stored
@@ -275,7 +275,7 @@ fn cases_of(args: &SweepArgs, input: &Input, reach: Reach) -> Result<Vec<Case>, 
         // An override needs an effect only in some case, which `check_effects` requires.
         let file = file.clone().accepting(&set);
         let (scenario, _) = changes.apply(&file, variant, &input.overrides(&set))?;
-        apache::check(&scenario, &file).map(|()| scenario)
+        apache::check(&scenario, &input.addons, &file).map(|()| scenario)
     };
 
     let given = args.changes.edits.variant.as_deref();
@@ -288,7 +288,8 @@ fn cases_of(args: &SweepArgs, input: &Input, reach: Reach) -> Result<Vec<Case>, 
         arguments += " --variant none";
     }
 
-    let mut cases = plan::cases(&variants, &changes.edits.overrides, &args.matrix, &arguments, apply)?;
+    let mut cases =
+        plan::cases(&input.addons, &variants, &changes.edits.overrides, &args.matrix, &arguments, apply)?;
     for case in &mut cases {
         let named = [&changes.edits.overrides[..], &case.cell].concat();
         let applied = as_given(case.variant.as_deref(), &named);
@@ -378,7 +379,7 @@ fn member_cases(args: &SweepArgs, input: &Input, index: usize) -> Result<Vec<Cas
 
     // Otherwise the sweep would end at this scenario's first run, after those of others.
     if args.merge.is_empty() {
-        let allowed = cases.iter().try_for_each(|case| case.scenario.check_programs_allowed());
+        let allowed = cases.iter().try_for_each(|case| case.addons.check_allowed(&case.scenario));
         let refuse = |refusal| Error::new(ErrorKind::Invalid, format!("error: {}", RunError::from(refusal)));
         allowed.map_err(refuse).map_err(in_file)?;
     }

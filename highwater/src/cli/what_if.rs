@@ -8,7 +8,7 @@ use search::what_if::WhatIf;
 use search::{ExperimentRequest, OtherLatencies};
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Addons, Outcome, Setup};
 
 use super::{INTERRUPTED, USAGE, wait};
 
@@ -104,6 +104,7 @@ impl WhatIfArgs {
     pub fn run_original(
         &self,
         scenario: &mut Scenario,
+        addons: &Addons,
         seed: u64,
         handle: &Arc<Handle>,
         is_quiet: bool,
@@ -111,7 +112,7 @@ impl WhatIfArgs {
         if !self.is_given() {
             return Ok(None);
         }
-        let options = RunOptions { handle: Some(handle.clone()), ..RunOptions::of_seed(seed) };
+        let options = Setup::new(seed, addons).stoppable(handle);
         let run = |scenario: &Scenario| -> Result<Outcome, Refusal> {
             let outcome =
                 wait::for_run(handle, is_quiet, || runner::run(scenario, &options)).map_err(invalid)?;

@@ -11,9 +11,8 @@ use std::sync::Arc;
 use account::{InvariantOutcome, RunReport};
 use scenario::Scenario;
 use scenario::condition::{FieldType, MEASURABLES, SubjectKind};
-use scenario::program::ProgramHost;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use forms::with_key;
 use stories::{Story, contrast};
@@ -28,15 +27,13 @@ fn load(story: Story, conditions: &[&Value], invariants: &[Value]) -> Result<Sce
     document["steps"].as_array_mut().unwrap().extend(steps);
     document["invariants"] = json!(invariants);
 
-    let mut file = scenario::parse(Path::new("story.json"), document.to_string())?;
-    file.program_host =
-        Some(Arc::new(ProgramHost::new(Path::new(env!("CARGO_BIN_EXE_highwater")), Path::new("."))));
-    file.variant(variant)
+    scenario::parse(Path::new("story.json"), document.to_string())?.variant(variant)
 }
 
 fn run(story: Story, conditions: &[&Value], invariants: &[Value]) -> RunReport {
     let scenario = load(story, conditions, invariants).unwrap_or_else(|error| panic!("{story:?}: {error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    let host = programs::host(Path::new(env!("CARGO_BIN_EXE_highwater")), Path::new("."));
+    runner::run(&scenario, &Setup::new(1, &programs::addons(Some(Arc::new(host))))).unwrap().report
 }
 
 fn runnable(plan: Plan) -> impl Iterator<Item = (Story, Vec<(Value, bool)>)> {

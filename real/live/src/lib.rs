@@ -47,7 +47,7 @@ use scenario::Scenario;
 use sim::runner::environment::capabilities::{Capabilities, Capability};
 use sim::runner::environment::{ConditionInputs, Environment};
 use sim::runner::handle::Handle;
-use sim::runner::{RunOptions, ScenarioRunner};
+use sim::runner::{Addons, Recorders, RunError, RunLimits, ScenarioRunner, Setup};
 
 pub use capabilities::{NodeKind, check};
 use clients::ClientContext;
@@ -70,6 +70,8 @@ pub struct Options {
     pub kafka_home: Option<PathBuf>,
     /// The command line that runs the scenario again, for the report.
     pub reproduce: String,
+    /// What runs the scenario's programs. Their `nodes` are ignored.
+    pub addons: Addons,
     /// Fills [`Outcome::edn`].
     pub history: bool,
     /// Fills [`Outcome::output`].
@@ -95,22 +97,24 @@ pub struct Outcome {
 
 /// Runs a scenario on a new cluster, which is removed at the end.
 pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError> {
-    let run_options = RunOptions {
-        history: options.history,
-        output: options.output,
-        handle: options.handle.clone(),
-        ..RunOptions::of_seed(options.seed)
+    let setup = Setup {
+        recorders: Recorders { history: options.history, output: options.output, ..Recorders::default() },
+        limits: RunLimits { handle: options.handle.clone(), ..RunLimits::default() },
+        addons: Addons { nodes: None, ..options.addons.clone() },
+        ..Setup::of_seed(options.seed)
     };
-    let scenario = Arc::new(sim::runner::drawn(scenario, &run_options)?);
+    let scenario = Arc::new(sim::runner::drawn(scenario, &setup)?);
     let port_warning = options.default_ports.open(&scenario).err();
-    let real = start(ScenarioRunner::with_options(scenario.clone(), &run_options), options)?;
+    let kind = if options.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
+    sim::runner::environment::capabilities::check(&scenario, &kind)?;
+
+    let real = start(ScenarioRunner::with_setup(scenario.clone(), &setup).map_err(RunError::from)?, options)?;
     let Turn { runner, env } = &mut Turn::take(&real);
     let result = runner.run_blocking(env);
     if let Some(error) = env.core_mut().processes.take_start_error() {
         return Err(error.into());
     }
-    runner.observer.programs.check_files(&scenario).map_err(sim::runner::RunError::from)?;
-    runner.observer.clients.check_encoded().map_err(sim::runner::RunError::from)?;
+    runner.check_clients_have_run()?;
 
     env.refresh(runner, &ConditionInputs::consumption(&scenario));
     let mut report = runner.report(env, &result, &options.reproduce);
@@ -122,19 +126,13 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
         report.partitions.iter_mut().for_each(|partition| partition.log_end = None);
     }
     let findings = runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect();
-    Ok(Outcome {
-        report,
-        findings,
-        edn: runner.observer.take_history(),
-        output: runner.observer.take_transcript(),
-    })
+    let (edn, records) = runner.take_records(None);
+    Ok(Outcome { report, findings, edn, output: options.output.then_some(records.output) })
 }
 
 /// Starts the nodes of a run, and the proxy of its clients.
 fn start(runner: ScenarioRunner, options: &Options) -> Result<RealCluster, LiveError> {
     let (scenario, inbox) = (&runner.scenario, Arc::<Inbox>::default());
-    let kind = if options.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
-    sim::runner::environment::capabilities::check(scenario, &kind)?;
     let nodes: Arc<dyn Nodes> = match &options.kafka_home {
         Some(home) => Arc::new(KafkaNodes::start(home, scenario, inbox.clock)?),
         None => Arc::new(HighwaterNodes::start(highwater::spec_of_run(scenario), &inbox)?),

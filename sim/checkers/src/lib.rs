@@ -14,7 +14,7 @@ mod exemption_kind;
 pub mod handling;
 pub mod history;
 mod incarnations;
-mod mistake;
+pub mod mistake;
 
 pub mod evidence;
 pub mod mirror;
@@ -32,7 +32,7 @@ pub mod quorum;
 
 pub mod suite;
 
-pub mod program;
+pub mod translation;
 
 pub use diagnosis::ProgramDiagnosis;
 pub use exemption_kind::ExemptionKind;

@@ -2,9 +2,8 @@
 
 use crate::Checker;
 
-pub(crate) const MORE_TIME: &str =
-    "If it needs more time, raise finally.within, or --within of `highwater test`.";
-pub(crate) const NEEDS_TIMEOUT: &str = "The call needs a timeout, or a shorter one.";
+pub const MORE_TIME: &str = "If it needs more time, raise finally.within, or --within of `highwater test`.";
+pub const NEEDS_TIMEOUT: &str = "The call needs a timeout, or a shorter one.";
 
 /// The cause of a finding about a program. Films have these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]

@@ -3,7 +3,6 @@
 //! The world drives the program in slices. It sends a [`Resume`] whenever there is an input or the program's deadline is
 //! due, and the supervisor responds with a [`Slice`]. Between two slices, every thread of the program is stopped.
 
-use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
@@ -409,11 +408,4 @@ pub enum Error {
     OverBudget { nanos: u64 },
     #[error("the supervisor failed to {action}: {reason}")]
     Internal { action: String, reason: String },
-}
-
-/// The command that starts a supervisor process, which must call `supervisor::serve`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SupervisorCommand {
-    pub executable: PathBuf,
-    pub args: Vec<OsString>,
 }

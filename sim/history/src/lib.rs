@@ -7,6 +7,7 @@
 mod cluster;
 pub mod film;
 pub mod messages;
+pub mod operations;
 pub mod outage;
 pub mod run;
 pub mod wait;

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use user_files::{InputKind, ReadError};
+use wire::security::Secret;
+use wire::sorted::SortedMap;
+use world::ObservedNodes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::diagnostic::Diagnostic;
@@ -13,7 +16,6 @@ use crate::format::chapter::{Chapter, ChapterReader, Tab, TabStart};
 use crate::format::cluster_from::{self, SourceError, Sources};
 use crate::format::no_effect::Review;
 use crate::format::overrides::AppliedOverride;
-use crate::format::program::ProgramHost;
 use crate::format::saved_failure;
 use crate::format::settings::NodeConfigs;
 use crate::format::step::retain_variant_steps;
@@ -53,10 +55,8 @@ pub struct ScenarioFile {
     /// This and `differences` are those of the scenario without a variant.
     pub defects: Vec<Caveat>,
     pub differences: Vec<Caveat>,
-    /// The permission to run programs, which every scenario of this file inherits. Loading leaves it unset.
-    pub program_host: Option<Arc<ProgramHost>>,
-    /// Set if the nodes are seen only from outside, as those of Apache Kafka are.
-    pub observed_nodes: Option<world::ObservedNodes>,
+    /// See [`ScenarioFile::hiding`].
+    user_values: Arc<SortedMap<String, Secret>>,
 }
 
 /// An error in loading a scenario, formatted for display.
@@ -216,19 +216,17 @@ fn parse_sources(sources: Sources, implementation: Implementation) -> Result<Sce
 
 /// Like [`parse`], but stops at the first mistake. That is faster for a caller that tries many invalid texts.
 pub fn parse_generated(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
-    parse_generated_on(path, text, None)
+    parse_generated_for(path, text, Implementation::Core)
 }
 
-/// Like [`parse_generated`], for a scenario that runs on Apache Kafka's nodes if any are given.
-pub fn parse_generated_on(
+/// Like [`parse_generated`], for either kind of nodes.
+pub fn parse_generated_for(
     path: &Path,
     text: String,
-    kafka: Option<&world::ObservedNodes>,
+    implementation: Implementation,
 ) -> Result<ScenarioFile, LoadError> {
-    let implementation = if kafka.is_some() { Implementation::Kafka } else { Implementation::Core };
     let mut file = ScenarioFile::unvalidated(Sources::single(path, text), implementation)?;
     file.is_generated = true;
-    file.observed_nodes = kafka.cloned();
     file.validate().map_err(|error| file.invalid(error))?;
     Ok(file)
 }
@@ -261,8 +259,7 @@ impl ScenarioFile {
             variants,
             defects: Vec::new(),
             differences: Vec::new(),
-            program_host: None,
-            observed_nodes: None,
+            user_values: Arc::default(),
         })
     }
 
@@ -299,12 +296,11 @@ impl ScenarioFile {
         }
     }
 
-    /// Parses another text for the same path, nodes and permission.
+    /// Parses another text for the same path, kind of nodes and secrets.
     pub fn with_text(&self, text: String) -> Result<ScenarioFile, LoadError> {
         let mut file = parse_for(&self.path, text, self.implementation)?;
         file.is_generated |= self.is_generated;
-        file.program_host.clone_from(&self.program_host);
-        file.observed_nodes.clone_from(&self.observed_nodes);
+        file.user_values.clone_from(&self.user_values);
         Ok(file)
     }
 
@@ -321,6 +317,13 @@ impl ScenarioFile {
     pub fn accepting(mut self, overrides: &[String]) -> ScenarioFile {
         self.accepted_overrides.extend_from_slice(overrides);
         self
+    }
+
+    /// Returns the file, whose scenarios then count a value among their secrets if a program takes that variable from the
+    /// user.
+    #[must_use]
+    pub fn hiding(self, user_values: SortedMap<String, Secret>) -> ScenarioFile {
+        ScenarioFile { user_values: Arc::new(user_values), ..self }
     }
 
     /// Fails if `change`, which is one of `overrides`, can have no effect. The others need not have one.
@@ -422,7 +425,8 @@ impl ScenarioFile {
         let scenario = Scenario { is_generated: self.is_generated, ..scenario };
         // An override may replace only the argument after `--token`, which is recognised in the whole command.
         let changed = (!overrides.is_empty()).then(|| root.to_json().to_string());
-        let supplied = Secrets::as_variables(scenario.supplied_variables());
+        let value_of = |name: &str| Some(self.user_values.get(name)?.expose().to_owned());
+        let supplied = Secrets::as_variables(scenario.supplied_variables(value_of));
         let secrets = self.secrets(overrides.iter().chain(&changed).chain(&supplied));
 
         let review = Review {
@@ -482,11 +486,11 @@ impl ScenarioFile {
         Ok(document)
     }
 
-    /// Returns a hash that identifies this scenario with its overrides and its releases of Apache Kafka. Comments and
+    /// Returns a hash that identifies this scenario with its overrides and the releases of its `nodes`. Comments and
     /// the file name do not affect it.
-    pub fn fingerprint(&self, overrides: &[String]) -> String {
+    pub fn fingerprint(&self, overrides: &[String], nodes: Option<&ObservedNodes>) -> String {
         let mut json = serde_json::json!([self.root.to_json(), overrides]).to_string();
-        let releases = self.observed_nodes.iter().flat_map(world::ObservedNodes::distributions);
+        let releases = nodes.into_iter().flat_map(ObservedNodes::distributions);
         json.extend(
             releases.flat_map(|release| [release.fingerprint(), release.log_level().unwrap_or_default()]),
         );
@@ -608,8 +612,6 @@ impl ScenarioFile {
         if let Some(about) = self.about_of(variant) {
             scenario.about = Some(about);
         }
-        scenario.program_host.clone_from(&self.program_host);
-        scenario.observed_nodes.clone_from(&self.observed_nodes);
         for (cluster, root) in scenario.clusters().zip(build::short_forms(root)) {
             let other = (cluster.id != scenario.cluster.id).then(|| scenario.seen_from(cluster.id));
             settings::check_combined(

@@ -43,7 +43,7 @@ pub use diagnostic::Diagnostic;
 pub use events::event_names;
 pub use file::{
     LoadError, Mistake, ScenarioFile, load, load_bytes, load_cluster_file, load_for, parse, parse_for,
-    parse_generated, parse_generated_on,
+    parse_generated, parse_generated_for,
 };
 pub use format::acls::Authorization;
 pub use format::addresses::advertise;
@@ -56,7 +56,7 @@ pub use format::clusters::{ClusterId, ClusterLink, Placement};
 pub use format::condition::{self, Condition, MirrorSubject, SUBJECTS, Subject};
 pub use format::end::Finally;
 pub use format::invariants::Invariant;
-pub use format::kafka_versions::parse_kafka_version;
+pub use format::kafka_versions::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE, parse_kafka_version};
 pub use format::mirror::MirrorSpec;
 pub use format::model::*;
 pub use format::named_settings::{SettingOwner, is_in_several_layers};

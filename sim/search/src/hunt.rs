@@ -12,7 +12,7 @@ use account::{RunReport, Verdict};
 use scenario::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use scenario::mutants::{Mutant, add_override};
 use scenario::{Cluster, Scenario};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::sweep::pool;
 
@@ -111,7 +111,7 @@ pub fn scenario(name: &str, mutant: Option<Mutant>) -> Scenario {
 /// Runs one seed. Returns the names of the checkers with non-exempt findings, and of any other kind of
 /// failure.
 pub fn findings(scenario: &Scenario, seed: u64) -> Vec<String> {
-    let options = RunOptions::of_seed(seed);
+    let options = Setup::of_seed(seed);
     match runner::run(scenario, &options) {
         Ok(outcome) => names(&outcome.report, STRICT.contains(&scenario.name.as_str())),
         Err(reason) => vec![format!("error: {reason}")],

@@ -11,7 +11,7 @@
 use account::{Finding, Proof, RunReport, Severity, Unproved, Verdict, ViolationReport};
 use scenario::Scenario;
 use sim::runner::experiment::Ending;
-use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions};
+use sim::runner::{self, Outcome, RunError, RunFailure, Setup};
 
 use crate::budget::{Budget, Portion};
 use crate::proof::{self, Depth, Symptom};
@@ -30,24 +30,24 @@ pub enum Effort {
 }
 
 /// Adds explanations, proofs and remedies to the report of a run. The verdict stays as it is, also if the handle of
-/// `options` is stopped meanwhile.
+/// `setup` is stopped meanwhile.
 pub fn investigate(
     scenario: &Scenario,
-    options: &RunOptions,
+    setup: &Setup,
     outcome: &mut Outcome,
     effort: Effort,
 ) -> Result<(), RunError> {
-    let has_question = outcome.report.has_symptom() || options.experiment.is_some();
+    let has_question = outcome.report.has_symptom() || setup.experiment.is_some();
     if has_question && outcome.report.verdict != Verdict::Interrupted {
-        outcome.report.unproved = match obstacle(scenario, options, outcome, effort) {
+        outcome.report.unproved = match obstacle(scenario, setup, outcome, effort) {
             Some(obstacle) => Some(obstacle),
             // Remedies apply to the scenario as this seed has drawn it.
-            None => rerun(&runner::drawn(scenario, options)?, options, outcome, effort)?,
+            None => rerun(&runner::drawn(scenario, setup)?, setup, outcome, effort)?,
         };
     }
     if outcome.report.unproved != Some(Unproved::Unrepeatable) {
         // Without stacks, the verdict still stands.
-        let _ = crate::stacks::add_to_stalls(scenario, options, outcome);
+        let _ = crate::stacks::add_to_stalls(scenario, setup, outcome);
     }
 
     let report = &mut outcome.report;
@@ -58,22 +58,17 @@ pub fn investigate(
 }
 
 /// Returns the reason why the seed is not run again at all.
-fn obstacle(
-    scenario: &Scenario,
-    options: &RunOptions,
-    outcome: &Outcome,
-    effort: Effort,
-) -> Option<Unproved> {
+fn obstacle(scenario: &Scenario, setup: &Setup, outcome: &Outcome, effort: Effort) -> Option<Unproved> {
     let report = &outcome.report;
     // Another run would use as much processor time, and end somewhere else.
     let is_cut_short = matches!(outcome.failure, Some(RunFailure::CpuLimit(_)));
-    if options.experiment.is_some() {
+    if setup.experiment.is_some() {
         Some(Unproved::Experiment)
     } else if is_cut_short || report.verdict == Verdict::Nondeterministic {
         Some(Unproved::Unrepeatable)
     } else if effort == Effort::Unlimited {
         None
-    } else if scenario.distribution().is_some() {
+    } else if setup.addons.distribution().is_some() {
         // Each run on Apache Kafka takes about as long as its virtual time.
         Some(Unproved::ApacheKafka)
     } else if has_programs(scenario) && report.violations.is_empty() {
@@ -101,7 +96,7 @@ fn has_only_outages(report: &RunReport) -> bool {
 /// Returns the reason why a finding that the default report shows lacks a part of its proof, or its fix.
 fn rerun(
     scenario: &Scenario,
-    options: &RunOptions,
+    setup: &Setup,
     outcome: &mut Outcome,
     effort: Effort,
 ) -> Result<Option<Unproved>, RunError> {
@@ -114,7 +109,7 @@ fn rerun(
     };
     let ending = outcome.steps.ending;
     let mut investigation = Investigation {
-        trials: Trials::new(scenario, options, &original, outcome.steps.clone(), budget),
+        trials: Trials::new(scenario, setup, &original, outcome.steps.clone(), budget),
         original: &original,
         found: &outcome.findings,
         failure: outcome.failure.as_ref().filter(|failure| is_repeatable(failure, ending)),
@@ -138,8 +133,7 @@ fn rerun(
     }
     investigation.prove_remaining_outages();
 
-    let is_stopped = options.handle.as_ref().is_some_and(|handle| handle.is_stopped());
-    Ok(unproved.map(|reason| if is_stopped { Unproved::Interrupted } else { reason }))
+    Ok(unproved.map(|reason| if setup.is_stopped() { Unproved::Interrupted } else { reason }))
 }
 
 /// Returns true if an experiment makes the check that has failed.

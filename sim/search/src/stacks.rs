@@ -6,7 +6,8 @@
 use account::Verdict;
 use account::snapshot::{Occasion, ProcessSnapshot};
 use scenario::{Duration, Scenario};
-use sim::runner::{self, DumpedProcess, Outcome, RunError, RunOptions};
+use sim::runner::addons::DumpedProcess;
+use sim::runner::{self, Outcome, RunError, Setup};
 
 const DIFFERENT_RUN: &str =
     "The run that took these stacks did not repeat the first one, so they may mislead.";
@@ -22,11 +23,7 @@ pub enum StacksError {
 
 /// Adds stacks to the snapshots of programs that have stalled, and the whole dumps to [`Outcome::output`]. It makes no
 /// run unless there is such a program.
-pub fn add_to_stalls(
-    scenario: &Scenario,
-    options: &RunOptions,
-    outcome: &mut Outcome,
-) -> Result<(), RunError> {
+pub fn add_to_stalls(scenario: &Scenario, setup: &Setup, outcome: &mut Outcome) -> Result<(), RunError> {
     let snapshots = outcome.report.programs.values().flat_map(|program| &program.snapshots);
     let supervised = snapshots.filter(|it| it.occasion == Occasion::Stall && !it.threads.is_empty());
     let mut times: Vec<Duration> = supervised.map(time_of).collect();
@@ -34,7 +31,7 @@ pub fn add_to_stalls(
     times.dedup();
 
     for at in times {
-        for dumped in replay(scenario, options, outcome, at)? {
+        for dumped in replay(scenario, setup, outcome, at)? {
             let program = outcome.report.programs.get_mut(&dumped.client);
             let mut stalls = program.into_iter().flat_map(|program| &mut program.snapshots);
             let Some(stall) = stalls.find(|it| it.process == dumped.snapshot.process && time_of(it) == at)
@@ -55,7 +52,7 @@ pub fn add_to_stalls(
 /// Adds a snapshot of each of the user's programs at a time of the report, and the whole dumps to [`Outcome::output`].
 pub fn add_at(
     scenario: &Scenario,
-    options: &RunOptions,
+    setup: &Setup,
     outcome: &mut Outcome,
     at: Duration,
 ) -> Result<(), StacksError> {
@@ -67,9 +64,9 @@ pub fn add_at(
         return Err(StacksError::AfterEnd { at, end_seconds });
     }
 
-    let all = replay(scenario, options, outcome, at)?;
+    let all = replay(scenario, setup, outcome, at)?;
     // A run that fails in a program's own slice ends within an instant, which the second run does not get beyond.
-    if all.is_empty() && !options.handle.as_ref().is_some_and(|handle| handle.is_stopped()) {
+    if all.is_empty() && !setup.is_stopped() {
         return Err(StacksError::AfterEnd { at, end_seconds });
     }
     for dumped in all {
@@ -86,20 +83,15 @@ fn time_of(snapshot: &ProcessSnapshot) -> Duration {
 /// Returns nothing if the run is interrupted, or ends before `at`.
 fn replay(
     scenario: &Scenario,
-    options: &RunOptions,
+    setup: &Setup,
     first: &Outcome,
     at: Duration,
 ) -> Result<Vec<DumpedProcess>, RunError> {
-    options.handle.iter().for_each(|handle| handle.begin_trial());
-    let options = RunOptions {
-        stacks_at: Some(at),
-        handle: options.handle.clone(),
-        experiment: options.experiment.clone(),
-        time_limit: options.time_limit,
-        ignore_failed_expectations: options.ignore_failed_expectations,
-        ..RunOptions::of_seed(options.seed)
-    };
-    let mut second = runner::run(scenario, &options)?;
+    setup.limits.handle.iter().for_each(|handle| handle.begin_trial());
+    let mut again =
+        Setup { limits: setup.limits.clone(), experiment: setup.experiment.clone(), ..setup.for_rerun() };
+    again.recorders.stacks_at = Some(at);
+    let mut second = runner::run(scenario, &again)?;
 
     if second.trail.divergence(&first.trail).is_some_and(|it| it.differs_by_frame.is_some()) {
         second.dumped.iter_mut().for_each(|dumped| dumped.snapshot.caveat = Some(DIFFERENT_RUN.to_owned()));

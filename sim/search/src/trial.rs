@@ -14,7 +14,7 @@ use checkers::suite::Finding;
 use scenario::{Duration, Scenario, VerbKind};
 use sim::observer::recording::Recording;
 use sim::runner::experiment::{Experiment, StepLog};
-use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, StepCheckpoint};
+use sim::runner::{self, Outcome, RunError, RunFailure, Setup, StepCheckpoint};
 
 use crate::budget::{Budget, Portion};
 use crate::step_effects::is_fault;
@@ -63,8 +63,8 @@ pub struct Trials<'a> {
     pub scenario: &'a Scenario,
     pub original: &'a RunReport,
     pub log: Arc<StepLog>,
-    /// Trials use its seed, its handle and its invariants.
-    options: &'a RunOptions,
+    /// Trials use its seed, its handle and its add-ons.
+    setup: &'a Setup,
     budget: Budget,
     has_lacked_budget: bool,
     /// The steps before which a checkpoint is still to be taken.
@@ -80,7 +80,7 @@ pub struct Trials<'a> {
 impl<'a> Trials<'a> {
     pub(crate) fn new(
         scenario: &'a Scenario,
-        options: &'a RunOptions,
+        setup: &'a Setup,
         original: &'a RunReport,
         log: StepLog,
         budget: Budget,
@@ -90,7 +90,7 @@ impl<'a> Trials<'a> {
             original,
             wanted_checkpoints: checkpoint_steps(&log, original),
             log: Arc::new(log),
-            options,
+            setup,
             budget,
             has_lacked_budget: false,
             checkpoints: Vec::new(),
@@ -111,9 +111,11 @@ impl<'a> Trials<'a> {
 
     /// Repeats the original run, and returns the filled recordings. Returns `None` if it is interrupted.
     pub(crate) fn replay(&mut self, recordings: Vec<Recording>) -> Result<Option<Vec<Recording>>, RunError> {
-        let checkpoints = self.wanted_checkpoints.clone();
-        let options = RunOptions { recordings, checkpoints, time_limit: None, ..self.begin(f64::INFINITY) };
-        let mut replay = runner::run(self.scenario, &options)?;
+        let mut setup = self.begin(f64::INFINITY);
+        setup.limits.time = None;
+        setup.recorders.recordings = recordings;
+        setup.recorders.checkpoints.clone_from(&self.wanted_checkpoints);
+        let mut replay = runner::run(self.scenario, &setup)?;
 
         self.account_for(&mut replay, 0);
         Ok((replay.report.verdict != Verdict::Interrupted).then_some(replay.recordings))
@@ -141,14 +143,11 @@ impl<'a> Trials<'a> {
             return None;
         }
 
-        let options = RunOptions {
-            experiment: Some(experiment.clone()),
-            checkpoints: self.wanted_checkpoints.clone(),
-            ..self.begin(until)
-        };
+        let mut setup = Setup { experiment: Some(experiment.clone()), ..self.begin(until) };
+        setup.recorders.checkpoints.clone_from(&self.wanted_checkpoints);
         let outcome = match start {
-            Some(checkpoint) => checkpoint.run_experiment(self.scenario, &options),
-            None => runner::run(self.scenario, &options),
+            Some(checkpoint) => checkpoint.run_experiment(self.scenario, &setup),
+            None => runner::run(self.scenario, &setup),
         };
         let Ok(outcome) = outcome else {
             // An error does not tell how far the run got.
@@ -170,19 +169,17 @@ impl<'a> Trials<'a> {
         rest.release(Portion::Rest);
         self.has_lacked_budget |= !rest.allows(events);
 
-        self.budget.allows(events) && !self.options.handle.as_ref().is_some_and(|handle| handle.is_stopped())
+        self.budget.allows(events) && !self.setup.is_stopped()
     }
 
-    /// Announces a trial, and returns the options that all trials have.
-    fn begin(&self, until_seconds: f64) -> RunOptions {
+    /// Announces a trial, and returns the setup that all trials have.
+    fn begin(&self, until_seconds: f64) -> Setup {
         let limit = until_seconds.min(TRIAL_RATIO * self.original.virtual_seconds + 60.0);
-        self.options.handle.iter().for_each(|handle| handle.begin_trial());
-        RunOptions {
-            time_limit: Some(Duration((limit * 1e9) as u64)),
-            handle: self.options.handle.clone(),
-            invariants: self.options.invariants.clone(),
-            ..RunOptions::of_seed(self.options.seed)
-        }
+        self.setup.limits.handle.iter().for_each(|handle| handle.begin_trial());
+
+        let mut setup = self.setup.for_rerun();
+        setup.limits.time = Some(Duration((limit * 1e9) as u64));
+        setup
     }
 
     fn finish(&mut self, mut outcome: Outcome, events_before: u64) -> Trial {

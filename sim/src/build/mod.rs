@@ -17,11 +17,9 @@ use client::workload::{
     TransactionalSpec,
 };
 use client::{Process, TopicPartition};
-use guest::protocol::ThreadDelays;
 use rand_core::SeedableRng;
 use scenario::MirrorSpec;
 use scenario::mutants;
-use scenario::program::Program;
 use scenario::{
     Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
     LinkSettings, NodeDef, Scenario, StartPosition, node_config,
@@ -30,11 +28,10 @@ use wire::Uuid;
 use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 use world::net::{Port, is_localhost};
-use world::program::{LaunchOptions, saved_files};
 use world::rng::derive;
 use world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
-    ProcSpec, ProcessFactory, ProgramCode, ProgramSpec, Sites, VerbError, World, WorldSpec,
+    ObservedNodes, ProcSpec, ProcessFactory, Sites, VerbError, World, WorldSpec,
 };
 
 use crate::build::hostile::{Hostile, HostileSpec};
@@ -61,6 +58,15 @@ fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, Buil
 
 /// Builds a world with the lab host and the scenario's nodes, which are formatted but not started.
 pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
+    world_on(scenario, seed, None)
+}
+
+/// Like [`world`], with `nodes` in place of Highwater's own.
+pub(crate) fn world_on(
+    scenario: &Scenario,
+    seed: u64,
+    nodes: Option<&ObservedNodes>,
+) -> Result<World, BuildError> {
     let link = match scenario.has_named_clusters() {
         true => LinkSpec::default(),
         false => link_spec(&scenario.cluster.network, LinkSpec::default()),
@@ -81,10 +87,10 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     if scenario.has_named_clusters() {
         world.set_sites(sites(scenario));
         for cluster in scenario.clusters() {
-            published.extend(add_nodes(&mut world, &scenario.seen_from(cluster.id), seed)?);
+            published.extend(add_nodes(&mut world, &scenario.seen_from(cluster.id), seed, nodes)?);
         }
     } else {
-        published = add_nodes(&mut world, scenario, seed)?;
+        published = add_nodes(&mut world, scenario, seed, nodes)?;
     }
     let lab = world.add_host(LAB);
     for (port, to) in published {
@@ -118,7 +124,12 @@ pub(crate) fn hosts_at<'a>(
 }
 
 /// Adds the nodes of `scenario.cluster`. Returns the ports that they publish, each with its host and port.
-fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u16, Port)>, BuildError> {
+fn add_nodes(
+    world: &mut World,
+    scenario: &Scenario,
+    seed: u64,
+    observed: Option<&ObservedNodes>,
+) -> Result<Vec<(u16, Port)>, BuildError> {
     let cost = &scenario.cluster.host;
     let recovery_rate = cost.recovery.unwrap_or(world::disk::DEFAULT_RECOVERY_RATE);
     world.set_disk_spec(DiskSpec { fsync: nanos_range(cost.fsync), recovery_rate, ..DiskSpec::default() });
@@ -142,8 +153,8 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
         // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let has_authorizer = config.authorizer.is_some();
-        let setup =
-            NodeSetup { config: Arc::new(config), cluster, distribution: scenario.distribution().cloned() };
+        let distribution = observed.and_then(|nodes| nodes.distribution.clone());
+        let setup = NodeSetup { config: Arc::new(config), cluster, distribution };
         let mut proc = ProcSpec::node(&node.name, setup);
         proc.start = nanos_range(cost.start);
         proc.cost.request = Nanos(cost.request.0);
@@ -155,7 +166,7 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
         }
         world.format(id).map_err(|error| BuildError::Format { node: node.name.clone(), error })?;
     }
-    if let Some(observed) = &scenario.observed_nodes {
+    if let Some(observed) = observed {
         world.add_observer((observed.new_observer)(), &procs);
     }
     Ok(published)
@@ -290,43 +301,8 @@ pub(crate) fn process_factory(
             ProcessFactory::Machine(hostile_factory(scenario, *rate, *count, targets, sends))
         }
         ClientKind::Mirror(spec) => ProcessFactory::Client(mirror_factory(scenario, client, spec)),
-        ClientKind::Program(program) => {
-            let mut spec = program_spec(scenario, client, program, process);
-            if client.kind.is_stand_in() {
-                spec.env.insert("HIGHWATER_FIRST_MESSAGE".to_owned(), first.0.to_string());
-            }
-            ProcessFactory::Program(Arc::new(spec))
-        }
+        ClientKind::Program(_) => unreachable!("an add-on builds this kind"),
         _ => ProcessFactory::Client(client_factory(scenario, client, process, first)),
-    }
-}
-
-pub(crate) fn program_spec(
-    scenario: &Scenario,
-    client: &Client,
-    program: &Program,
-    process: &str,
-) -> ProgramSpec {
-    let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
-    let code = match program.is_function() {
-        true => scenario.functions.get(&client.name).cloned().map(ProgramCode::Function),
-        false => scenario.program_host.clone().map(ProgramCode::Command),
-    };
-    let thread_delays =
-        program.thread_delays.map(|range| ThreadDelays { min_nanos: range.low.0, max_nanos: range.high.0 });
-    ProgramSpec {
-        command: program.command.clone(),
-        builtin: program.builtin.as_ref().map(|builtin| builtin.to_json()),
-        dir: program.dir.clone(),
-        unlisted: saved_files::all(scenario.programs().map(|(client, _)| client.name.as_str())),
-        env: scenario.variables_of(program),
-        aliases: program.aliases.clone(),
-        options: LaunchOptions { thread_delays, ..LaunchOptions::default() },
-        instance: index as u32 + 1,
-        code: code.expect("a run begins only if its programs are allowed"),
-        brokers: bootstrap(scenario),
-        broker_addresses: scenario.broker_addresses(),
-        cpu_limit: scenario.cpu_limit.map(|limit| Nanos(limit.0)),
     }
 }
 

@@ -6,7 +6,7 @@ use checkers::suite::Checkers;
 use client::ClientEvent;
 use client::event::TransactionEnd;
 use client::mirror::MirrorEventKind;
-use scenario::Scenario;
+use scenario::{ClientKind, Scenario};
 use wire::sorted::SortedSet;
 use world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
@@ -44,6 +44,8 @@ pub(super) struct ClientView {
     /// Index of the client that this process is an instance of, or its own index if there is none.
     parent: usize,
     pub stats: ClientStats,
+    /// True if an add-on counts its messages from its frames, so that their history must not count them again.
+    is_counted_by_addon: bool,
     /// Number of messages created so far.
     pub made: u64,
     pub transactions: u64,
@@ -62,8 +64,13 @@ impl Clients {
         }
         let windows = scenario.conditions().into_iter().filter_map(|condition| condition.longest_window());
         let longest_window = windows.map(|over| over.0).max().unwrap_or(0);
+        let is_program = |name: &String| {
+            let mut clients = scenario.clients.iter();
+            clients.any(|it| it.name == *name && matches!(it.kind.declared(), ClientKind::Program(_)))
+        };
 
         let clients = names.into_iter().enumerate().map(|(index, name)| ClientView {
+            is_counted_by_addon: is_program(&name),
             name,
             parent: index,
             stats: ClientStats::new(longest_window),
@@ -185,6 +192,10 @@ impl Clients {
             }
             _ => {}
         }
+    }
+
+    pub(super) fn is_counted_by_addon(&self, role: ClientRole) -> bool {
+        self.clients[role.parent].is_counted_by_addon
     }
 
     pub(super) fn process_name(&self, role: ClientRole) -> &str {

@@ -131,18 +131,9 @@ impl Observer {
         if let Some((builder, world)) = self.recorder.builder().zip(world) {
             builder.inspect(world, sim_event);
         }
-        if let Some((verdicts, world)) = self.verdicts.as_mut().zip(world) {
-            verdicts.on_network_event(world, sim_event);
-        }
         let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
-        let Some((proc, process)) = known else {
-            self.liveness_probes.record_check(sim_event);
-            return self
-                .result_commands
-                .iter_mut()
-                .for_each(|command| command.record(sim_event, &self.secrets));
-        };
+        let Some((proc, process)) = known else { return self.follow_other_event(world, sim_event) };
         let of_deleted_topic = match (&sim_event.kind, process.role, world) {
             (SimEventKind::Node(event), _, Some(_)) if self.cluster.is_superseded(proc, event) => return,
             (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(at, id, event),
@@ -199,7 +190,7 @@ impl Observer {
                 self.collect_findings(at);
             }
             (SimEventKind::Client(_), Role::Other, _) => self.collect_findings(at),
-            (_, Role::Client(client), _) => self.follow_stand_in(at, &process.name, client, original),
+            (_, Role::Client(client), _) => self.take_reported_events(at, client),
             _ => {}
         }
     }

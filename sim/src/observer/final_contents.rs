@@ -23,7 +23,7 @@ pub(super) struct ReaderCopies(BTreeMap<TopicPartition, FinalRecords>);
 #[derive(Clone, Default)]
 struct FinalRecords {
     messages: Vec<PolledRecord>,
-    /// The same records, if programs use the topic.
+    /// The same records, if an add-on needs them.
     whole: Vec<WholeRecord>,
     /// The leader epoch of the last record that was fetched.
     last_epoch: Option<i32>,
@@ -74,20 +74,13 @@ impl Observer {
     pub(crate) fn settle_with_log(&mut self, partition: &TopicPartition, log: &LogContent, names: &Names) {
         self.reader_copies.0.remove(partition);
 
-        let whole = if self.topics_read_in_full().iter().any(|topic| **topic == *partition.topic) {
+        let whole = if self.topics_of_addon().in_full.iter().any(|topic| **topic == *partition.topic) {
             log.whole_records()
         } else {
             Vec::new()
         };
         let records = FinalRecords { messages: log.messages(names), whole, last_epoch: None };
         self.set_final_contents(partition, &records, log.extent());
-    }
-
-    /// Returns the topics whose records the verdict compares with the frames of programs.
-    pub(crate) fn topics_read_in_full(&self) -> Vec<String> {
-        let Some(verdicts) = &self.verdicts else { return Vec::new() };
-        let topics = verdicts.programs.topics().into_iter().chain(verdicts.programs.fetched_topics());
-        topics.map(str::to_owned).collect()
     }
 
     /// Returns the partitions of which the final reader has fetched records.
@@ -97,8 +90,8 @@ impl Observer {
 
     fn set_final_contents(&mut self, partition: &TopicPartition, records: &FinalRecords, extent: FinalRead) {
         self.checkers.set_final_contents(&partition.topic, partition.partition, &records.messages, extent);
-        if let Some(verdicts) = &mut self.verdicts {
-            records.whole.iter().for_each(|record| verdicts.programs.on_final_record(partition, record));
+        if let Some(following) = self.following.as_mut().filter(|it| it.cluster == self.selected) {
+            following.follower.on_final_records(partition, &records.whole);
         }
     }
 }

@@ -10,13 +10,11 @@ use world::{ProcEvent, SimEventKind, SimTime};
 use super::clients::Clients;
 use super::export::Export;
 use super::subscriber::{Observed, Subscriber};
-use super::translator::Translator;
 use super::{ClientRole, Observer, Role};
 
 pub(super) struct MessageCounter<'a> {
     /// It owns the histories.
     pub outages: &'a mut Outages,
-    pub translator: &'a Translator,
     pub clients: &'a mut Clients,
     pub recorder: &'a mut Recorder,
     pub export: &'a mut Option<Box<Export>>,
@@ -62,8 +60,7 @@ impl MessageCounter<'_> {
         let history = self.outages.messages(event.proc);
         let outcomes: Vec<_> = history.into_iter().flat_map(MessageHistory::outcomes_at_exit).collect();
         let counts = self.outages.on_producer_exit(at, event.proc);
-        // The journal of a program counts its messages.
-        if self.translator.follows(event.proc) {
+        if matches!(event.process.role, Role::Client(client) if self.clients.is_counted_by_addon(client)) {
             return;
         }
 
@@ -81,7 +78,7 @@ impl MessageCounter<'_> {
 
 impl Observer {
     /// Returns the history of the messages of each process of a client.
-    pub(crate) fn messages_of(&self, name: &str) -> impl Iterator<Item = &MessageHistory> + Clone + use<'_> {
+    pub fn messages_of(&self, name: &str) -> impl Iterator<Item = &MessageHistory> + Clone + use<'_> {
         self.clients.procs(name).iter().filter_map(|proc| self.outages.messages(*proc))
     }
 

@@ -7,52 +7,39 @@ mod cleaned_keys;
 mod clients;
 mod cluster;
 mod coverage;
-mod crashes;
 pub(crate) mod damage;
-pub(crate) mod dependencies;
 mod dispatch;
 pub(crate) mod export;
 pub(crate) mod faults;
 mod final_contents;
 mod findings;
+pub mod follower;
 pub mod group_history;
 pub mod groups;
 mod input_changes;
 pub mod intercepts;
-mod last_error;
 pub(crate) mod latency;
 mod ledger;
-pub(crate) mod liveness_probes;
 pub mod logs;
 mod messages;
 pub mod milestones;
 pub(crate) mod mirror_routes;
 pub(crate) mod mirrors;
-mod missing_feature;
-pub mod missing_file;
 pub mod narrator;
 mod node_events;
 pub(crate) mod node_lives;
 mod outages;
 mod polled;
-pub mod program_health;
-pub mod program_output;
-mod programs;
 mod recorders;
 pub mod recording;
 pub mod restarts;
-pub(crate) mod result_commands;
 mod roles;
 mod selection;
 pub mod session_log;
-pub(crate) mod stack_dumps;
-mod stack_traces;
-mod stand_ins;
 pub mod stats;
 mod subscriber;
 mod timeline;
-mod transcript;
-mod translator;
+pub mod translation;
 
 use std::sync::Arc;
 
@@ -63,6 +50,7 @@ use checkers::transactions::OpenTransactions;
 use checkers::{Checker, Detail, Observation, Subject, Violation};
 use history::ClusterState;
 use history::film::{Film, Recorder};
+use history::operations::Operations;
 use history::outage::Outages;
 use scenario::condition::Input;
 use scenario::secrets::Secrets;
@@ -78,8 +66,6 @@ use group_history::GroupHistory;
 use intercepts::Intercepts;
 pub(crate) use node_events::NamedEvent;
 use node_events::NodeEvents;
-use program_health::ProgramHealth;
-use programs::ProgramVerdicts;
 pub use recorders::Consoles;
 use recording::Recording;
 use restarts::Restarts;
@@ -87,7 +73,6 @@ use selection::ParkedCluster;
 use session_log::SessionLog;
 use stats::ClientStats;
 pub use timeline::Timeline;
-use translator::Translator;
 
 /// A process's name and its role in the scenario.
 #[derive(Clone, Debug)]
@@ -173,18 +158,14 @@ pub struct Observer {
     reader_copies: final_contents::ReaderCopies,
     pub clients: Clients,
     pub outages: Outages,
-    pub(crate) translator: Translator,
     pub timeline: Timeline,
     pub coverage: Coverage,
     pub consoles: Consoles,
     pub restarts: Restarts,
-    pub(crate) liveness_probes: liveness_probes::LivenessProbes,
     pub intercepts: Intercepts,
     pub(crate) faults: faults::Faults,
-    pub programs: ProgramHealth,
-    pub(crate) stand_ins: stand_ins::StandIns,
-    pub(crate) result_commands: Vec<result_commands::ResultCommand>,
-    pub(crate) verdicts: Option<Box<ProgramVerdicts>>,
+    /// Present if an add-on runs clients of the scenario.
+    following: Option<Box<follower::Following>>,
     /// Present if the scenario has several clusters.
     pub(crate) mirrors: Option<Box<mirrors::Mirrors>>,
     /// Name and partition of each node's events since the last step that changed something.
@@ -199,8 +180,6 @@ pub struct Observer {
     pub milestones: Option<Box<milestones::Milestones>>,
     /// History for external checkers, if requested.
     export: Option<Box<Export>>,
-    /// The output of programs, if requested.
-    transcript: Option<Box<transcript::Transcript>>,
     /// Records the film, if requested.
     pub(crate) recorder: Recorder,
     /// Events captured for explanations, when a run with findings is replayed.
@@ -231,18 +210,13 @@ impl Observer {
             reader_copies: Default::default(),
             clients: Clients::new(scenario),
             outages: Outages::default(),
-            translator: Translator::default(),
             timeline: Timeline::new(scenario),
             coverage: Coverage::default(),
             consoles: Consoles::new(),
             restarts: Restarts::new(scenario),
-            liveness_probes: liveness_probes::LivenessProbes::new(scenario),
             intercepts: Intercepts::default(),
             faults: Default::default(),
-            programs: ProgramHealth::new(scenario),
-            stand_ins: stand_ins::StandIns::new(scenario),
-            result_commands: Vec::new(),
-            verdicts: ProgramVerdicts::new(scenario),
+            following: None,
             mirrors: mirrors::Mirrors::new(scenario),
             node_events: NodeEvents::default(),
             node_lives: Default::default(),
@@ -251,7 +225,6 @@ impl Observer {
             group_history: None,
             milestones: None,
             export: None,
-            transcript: None,
             recorder: Recorder::default(),
             recordings: Vec::new(),
             session_log: None,
@@ -291,15 +264,11 @@ impl Observer {
         self.export.as_ref().map_or_else(Vec::new, |export| export.ack_seconds(self.origin.0))
     }
 
-    /// Returns the clients' history as EDN, if it was recorded.
-    pub fn take_history(&mut self) -> Option<String> {
+    /// Returns the clients' history as EDN, if it was recorded. `operations` are those of the add-on's clients.
+    pub(crate) fn take_history(&mut self, operations: Option<&Operations>) -> Option<String> {
         let mut export = self.export.take()?;
-        export.select(self.cluster_of_programs());
-        let programs = self.in_cluster(self.cluster_of_programs(), |observer| {
-            let verdicts = observer.verdicts.as_ref()?;
-            Some(verdicts.programs.operations(&observer.checkers))
-        });
-        Some(export.into_edn(self.origin.0, programs.as_ref()))
+        export.select(self.cluster_of_addon());
+        Some(export.into_edn(self.origin.0, operations))
     }
 
     /// Returns the statistics of a client or of one of its processes.
@@ -319,7 +288,7 @@ impl Observer {
     }
 
     /// Returns the number of messages that a producer process has created.
-    pub(crate) fn messages_created(&self, process: &str) -> u64 {
+    pub fn messages_created(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.made)
     }
 

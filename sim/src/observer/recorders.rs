@@ -12,7 +12,6 @@ use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Console, Role};
 use crate::observer::coverage::Coverage;
 use crate::observer::export::Export;
-use crate::observer::program_health::ProgramHealth;
 use crate::observer::restarts::Restarts;
 use crate::observer::session_log::SessionLog;
 
@@ -141,14 +140,6 @@ impl Subscriber for Restarts {
     fn on_event(&mut self, event: &Observed<'_>) {
         if let SimEventKind::Proc(change) = &event.sim_event.kind {
             self.on_process_event(event.sim_event.at, &event.process.name, change);
-        }
-    }
-}
-
-impl Subscriber for ProgramHealth {
-    fn on_event(&mut self, event: &Observed<'_>) {
-        if !self.is_empty() {
-            self.record(&event.process.name, event.sim_event, event.original, event.world);
         }
     }
 }

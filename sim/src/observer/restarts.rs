@@ -11,7 +11,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcEvent, SimTime};
 
 /// A process that lives this long ends a series of crashes, as in Docker.
-pub(super) const STABLE_LIFETIME: Nanos = Nanos::from_secs(10);
+pub const STABLE_LIFETIME: Nanos = Nanos::from_secs(10);
 /// A delay does not double beyond this.
 const MAX_BACKOFF: Nanos = Nanos::from_secs(30);
 
@@ -24,6 +24,8 @@ pub struct Restarts {
     stopping: SortedSet<String>,
     /// Those of them that their liveness probe is stopping.
     unhealthy: SortedSet<String>,
+    /// The processes that their liveness probe has ever stopped.
+    ever_unhealthy: SortedSet<String>,
     due: SortedMap<String, SimTime>,
     backoffs: SortedMap<String, Backoff>,
 }
@@ -106,7 +108,7 @@ impl Restarts {
     }
 
     /// Returns whether a process is down and will be started again.
-    pub(crate) fn is_pending(&self, process: &str) -> bool {
+    pub fn is_pending(&self, process: &str) -> bool {
         self.due.contains_key(process)
     }
 
@@ -120,12 +122,17 @@ impl Restarts {
     }
 
     /// Notes that a liveness probe is about to stop a process.
-    pub(crate) fn mark_unhealthy(&mut self, process: &str) {
+    pub fn mark_unhealthy(&mut self, process: &str) {
         assert!(self.applies_to(process), "a program with a probe has a delay for restarts");
         self.unhealthy.insert(process.to_owned());
+        self.ever_unhealthy.insert(process.to_owned());
     }
 
-    pub(crate) fn cancel(&mut self, process: &str) {
+    pub(crate) fn has_been_unhealthy(&self, process: &str) -> bool {
+        self.ever_unhealthy.contains(process)
+    }
+
+    pub fn cancel(&mut self, process: &str) {
         self.unhealthy.remove(process);
         self.due.remove(process);
     }

@@ -11,7 +11,6 @@ use scenario::{ClusterId, Scenario};
 use world::{ProcId, World};
 
 use super::Observer;
-use super::programs::ProgramVerdicts;
 use crate::observer::damage::DamageEvents;
 use crate::observer::group_history::GroupHistory;
 use crate::observer::groups::Processing;
@@ -25,7 +24,6 @@ pub(super) struct ParkedCluster {
     processing: Processing,
     damage: DamageEvents,
     voter_removals: Vec<ProcId>,
-    verdicts: Option<Box<ProgramVerdicts>>,
     group_history: Option<Box<GroupHistory>>,
 }
 
@@ -38,7 +36,6 @@ impl ParkedCluster {
             processing: Processing::default(),
             damage: DamageEvents::default(),
             voter_removals: Vec::new(),
-            verdicts: ProgramVerdicts::new(scenario),
             group_history: None,
         }
     }
@@ -62,7 +59,6 @@ impl Observer {
         swap(&mut self.clients.processing, &mut parked.processing);
         swap(&mut self.damage, &mut parked.damage);
         swap(&mut self.voter_removals, &mut parked.voter_removals);
-        swap(&mut self.verdicts, &mut parked.verdicts);
         swap(&mut self.group_history, &mut parked.group_history);
         if let Some(export) = &mut self.export {
             export.select(id);
@@ -104,11 +100,6 @@ impl Observer {
     pub fn cluster_of(&self, proc: ProcId) -> ClusterId {
         let process = self.roles.get(proc.0 as usize).and_then(Option::as_ref);
         process.map_or(self.selected, |process| process.cluster)
-    }
-
-    /// Returns the cluster that the programs use, or any cluster if there are none.
-    pub(crate) fn cluster_of_programs(&self) -> ClusterId {
-        self.parked.iter().find(|parked| parked.verdicts.is_some()).map_or(self.selected, |parked| parked.id)
     }
 
     /// Returns the findings of all clusters, in the order of the timeline.

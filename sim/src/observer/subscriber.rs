@@ -129,7 +129,6 @@ macro_rules! for_each_subscriber {
             $observer.damage,
             $crate::observer::messages::MessageCounter {
                 outages: &mut $observer.outages,
-                translator: &$observer.translator,
                 clients: &mut $observer.clients,
                 recorder: &mut $observer.recorder,
                 export: &mut $observer.export,
@@ -139,17 +138,14 @@ macro_rules! for_each_subscriber {
             $observer.clients.counter(&mut $observer.checkers),
             $observer.reader_copies,
             $observer.consoles,
-            $observer.transcript,
             $observer.restarts,
-            $observer.liveness_probes,
             $observer.outages,
-            $observer.programs,
-            $crate::observer::programs::ProgramWatcher {
-                verdicts: &mut $observer.verdicts,
+            $crate::observer::translation::FollowerFeed {
+                following: &mut $observer.following,
+                selected: &$observer.selected,
                 clients: &mut $observer.clients,
                 checkers: &mut $observer.checkers,
                 outages: &mut $observer.outages,
-                translator: &mut $observer.translator,
             },
             $observer.mirrors,
             $observer.node_events,

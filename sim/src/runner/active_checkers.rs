@@ -52,7 +52,7 @@ impl ScenarioRunner {
                 self.background_checkers.contains(checker)
             }
             LogDirStaysOnline => has_partitions,
-            NoUncaughtException => scenario.distribution().is_some(),
+            NoUncaughtException => self.addons.distribution().is_some(),
             PreVoteBeforeVote => scenario.clusters().any(|it| it.release.has_pre_vote),
             AuthorizedAccess => scenario.clusters().any(|it| it.security.is_some()),
             ContiguousSequences | NoZombieWrites => has_writes,
@@ -79,8 +79,9 @@ impl ScenarioRunner {
         let has_fired =
             |checker: &Checker| report.violations.iter().any(|found| found.name == checker.name());
 
-        let built_in =
-            Checker::ALL.iter().filter(|it| **it != Invariant && !scenario.skipped_checkers().contains(it));
+        let built_in = Checker::ALL
+            .iter()
+            .filter(|it| **it != Invariant && !self.addons.skipped_checkers().contains(it));
         built_in
             .filter(|it| is_active(it) && (sees_nodes || !needs_nodes(**it)) || has_fired(it))
             .map(|checker| checker.name())

@@ -13,7 +13,7 @@ use super::environment::Environment;
 use super::environment::view::SimView;
 use super::experiment::Experiment;
 use super::script::NoScript;
-use super::{Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
+use super::{Addons, Outcome, RunError, RunFailure, ScenarioRunner, Setup};
 
 /// madsim would need a task for each process that is running already.
 const RUNTIME: Runtime = Runtime::Plain;
@@ -37,23 +37,26 @@ pub struct StepCheckpoint {
 pub(super) struct CheckpointState {
     /// True if the runner is a copy, whose cluster has started already.
     pub is_resumed: bool,
-    /// See [`RunOptions::checkpoints`].
+    /// See [`Recorders::checkpoints`](super::Recorders::checkpoints).
     pub wanted: Vec<usize>,
     pub taken: Vec<StepCheckpoint>,
 }
 
 impl Checkpoint {
     /// Returns false if the scenario has a program or nodes of Apache Kafka. Its checkpoints can only be inspected.
-    pub fn can_continue(scenario: &Scenario) -> bool {
-        scenario.programs().next().is_none() && scenario.observed_nodes.is_none()
+    pub fn can_continue(scenario: &Scenario, addons: &Addons) -> bool {
+        scenario.programs().next().is_none() && addons.nodes.is_none()
     }
 
-    /// Starts a run, and takes `steps` in place of the scenario's own.
+    /// Starts a run, and takes `steps` in place of the scenario's own. The run records its
+    /// [milestones](crate::observer::milestones), and later steps may be intercepts.
     ///
     /// Returns `None` if the run ends before that. A whole run with the same steps tells why.
-    pub fn after(scenario: &Scenario, options: &RunOptions, steps: &[Step]) -> Option<Checkpoint> {
-        let options = RunOptions { runtime: RUNTIME, ..options.clone() };
-        let (mut runner, world) = super::set_up(scenario, &options).ok()?;
+    pub fn after(scenario: &Scenario, setup: &Setup, steps: &[Step]) -> Option<Checkpoint> {
+        let setup = Setup { runtime: RUNTIME, ..setup.clone() };
+        let (mut runner, world) = super::set_up(scenario, &setup).ok()?;
+        runner.observer.milestones = Some(Box::default());
+        runner.expects_intercepts = true;
         runner.replace_remaining_steps(steps);
         Checkpoint::after_remaining_steps(runner, world)
     }
@@ -122,14 +125,14 @@ impl Checkpoint {
 }
 
 impl StepCheckpoint {
-    /// Runs the experiment of `options`, with the same events, findings and outages as if it had run from the start. Of
-    /// the other options, the time limit, the handle and the checkpoints apply. `scenario` is that of the original run.
+    /// Runs the experiment of `setup`, with the same events, findings and outages as if it had run from the start. Of
+    /// its other parts, the time limit, the handle and the checkpoints apply. `scenario` is that of the original run.
     ///
     /// # Panics
     ///
     /// If the experiment differs from the original run before this checkpoint.
-    pub fn run_experiment(&self, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-        let experiment = options.experiment.clone().expect("only an experiment continues from a step");
+    pub fn run_experiment(&self, scenario: &Scenario, setup: &Setup) -> Result<Outcome, RunError> {
+        let experiment = setup.experiment.clone().expect("only an experiment continues from a step");
         assert!(experiment.first_change().is_none_or(|first| first >= self.step), "an earlier step differs");
         let (mut runner, world) = self.state.copy();
 
@@ -138,21 +141,21 @@ impl StepCheckpoint {
         for view in runner.scenarios.iter_mut().chain([&mut runner.scenario]).map(Arc::make_mut) {
             view.limit = scenario.limit;
             view.recovery_limit = scenario.recovery_limit;
-            view.lower_limit(options.time_limit.unwrap_or(Duration(u64::MAX)));
+            view.lower_limit(setup.limits.time.unwrap_or(Duration(u64::MAX)));
         }
         runner.time_limit = Duration(runner.scenario.limit.0.saturating_add(extension));
 
         runner.replay.log.steps = experiment.original.steps[..self.step].to_vec();
         runner.replay.experiment = Some(experiment);
-        runner.handle.clone_from(&options.handle);
-        runner.checkpoint.wanted.clone_from(&options.checkpoints);
+        runner.handle.clone_from(&setup.limits.handle);
+        runner.checkpoint.wanted.clone_from(&setup.recorders.checkpoints);
         complete(runner, world)
     }
 }
 
 fn complete(runner: ScenarioRunner, world: World) -> Result<Outcome, RunError> {
-    let options = RunOptions { runtime: RUNTIME, ..RunOptions::of_seed(runner.seed) };
-    super::complete(runner, world, &options)
+    let setup = Setup { runtime: RUNTIME, ..Setup::of_seed(runner.seed) };
+    super::complete(runner, world, &setup)
 }
 
 impl fmt::Debug for Checkpoint {

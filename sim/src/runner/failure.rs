@@ -47,11 +47,11 @@ impl Display for StepFailure {
 }
 
 impl RunFailure {
-    pub(super) fn expectation(error: impl Display) -> RunFailure {
+    pub fn expectation(error: impl Display) -> RunFailure {
         RunFailure::Expectation(StepFailure { reason: error.to_string(), found: None })
     }
 
-    pub(super) fn liveness(error: impl Display) -> RunFailure {
+    pub fn liveness(error: impl Display) -> RunFailure {
         RunFailure::Liveness(error.to_string())
     }
 
@@ -63,7 +63,7 @@ impl RunFailure {
     }
 
     /// Returns the failure of a step whose verb could not be applied.
-    pub(super) fn in_verb(verb: &str, error: impl Display) -> RunFailure {
+    pub fn in_verb(verb: &str, error: impl Display) -> RunFailure {
         RunFailure::expectation(format!("{verb}: {error}"))
     }
 }

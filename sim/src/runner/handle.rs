@@ -36,7 +36,7 @@ impl Handle {
     }
 
     /// Publishes the run's current time. Returns whether a stop was requested.
-    pub(super) fn update(&self, nanos: u64) -> bool {
+    pub fn update(&self, nanos: u64) -> bool {
         self.now.store(nanos, Ordering::Relaxed);
         self.is_stopped()
     }

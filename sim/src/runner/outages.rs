@@ -5,13 +5,11 @@ use checkers::suite::Checkers;
 use history::ClusterState;
 use history::wait::{Awaited, RunView};
 use scenario::{ClusterId, Scenario};
-use world::{ProcId, SimTime, World};
+use world::{ProcId, World};
 
 use super::environment::ClusterProbe;
 use super::{RunFailure, ScenarioRunner};
-
-/// A wait begins with the first message after its fault, so a little of it is always unseen.
-const MIN_UNSEEN_SECONDS: f64 = 2.0;
+use crate::observer::translation::OutageInput;
 
 impl ScenarioRunner {
     #[inline]
@@ -26,12 +24,13 @@ impl ScenarioRunner {
 
     #[inline(never)]
     fn sample_outages(&mut self, world: &World) {
-        // The view borrows the whole runner, of which these two are parts.
+        // The view borrows the whole runner, of which the outages and the follower are parts.
         let mut outages = std::mem::take(&mut self.observer.outages);
-        let mut translator = std::mem::take(&mut self.observer.translator);
-        translator.sample(&mut outages, self, world);
+        if let Some((mut follower, cluster)) = self.observer.lend_follower() {
+            follower.sample(OutageInput(&mut outages), self, world);
+            self.observer.follow(follower, cluster);
+        }
         outages.sample(self, world);
-        self.observer.translator = translator;
         self.observer.outages = outages;
     }
 
@@ -66,17 +65,6 @@ impl ScenarioRunner {
                 Unsettled { out_of_sync: self.since_origin(causes), ..Unsettled::default() }
             }
         }
-    }
-
-    /// Describes the wait that a program may have had, if that is clearly longer than its outages.
-    pub(super) fn unseen_wait_of(&self, program: &str, now: SimTime) -> Option<String> {
-        let processes = self.scenario.clients.iter().find(|client| client.name == program)?.processes();
-        let outages = &self.observer.outages;
-        let unseen = self.observer.translator.longest_unseen_wait(&processes)?;
-
-        let seen = outages.longest(now, |process, _| processes.iter().any(|name| name == process));
-        (unseen.seconds() >= seen + MIN_UNSEEN_SECONDS)
-            .then(|| unseen.describe(program, self.observer.origin))
     }
 
     /// Converts the onsets of conditions to the times of the report.

@@ -2,14 +2,16 @@
 
 use account::Tone;
 use scenario::Client;
-use world::{SimTime, WorldError};
+use world::SimTime;
 
+use super::addons::{Moment, Phase};
 use super::environment::{ClusterProbe, ConditionInputs, Environment};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner};
 
 impl ScenarioRunner {
-    /// Lets time pass as [`Environment::advance`] does. It also restarts processes, and fails as soon as a program does.
+    /// Lets time pass as [`Environment::advance`] does. It also restarts processes, gives the add-on the turns that
+    /// are due, and fails as soon as that does.
     pub fn advance<E: Environment>(
         &mut self,
         env: &mut E,
@@ -17,26 +19,27 @@ impl ScenarioRunner {
         inputs: &ConditionInputs,
         mut done: impl FnMut(&ScenarioRunner, &E::Probe) -> bool,
     ) -> Result<bool, RunFailure> {
-        if self.observer.restarts.is_unused() && self.observer.programs.is_empty() {
+        if self.observer.restarts.is_unused() && self.observer.follower().is_none() {
             return env.advance(self, deadline, inputs, done);
         }
-        let result = self.advance_with_restarts(env, deadline, inputs, &mut done);
-        result.map_err(|failure| self.with_program_output(env, failure))
+        self.advance_with_restarts(env, deadline, inputs, &mut done)
     }
 
-    /// Adds what a program has printed to the failure of a limit that it has exceeded.
-    fn with_program_output<E: Environment>(&self, env: &mut E, failure: RunFailure) -> RunFailure {
-        let Some(world) = env.simulator().map(|simulation| simulation.world()) else { return failure };
-        match world.failure() {
-            Some(WorldError::Program { error, .. }) if error.is_cpu_limit() => self.cpu_limit_reached(world),
-            Some(error @ WorldError::Program { name, .. }) => {
-                RunFailure::expectation(format!("{error}{}", self.observer.programs.quote(name)))
-            }
-            _ => failure,
-        }
+    /// The path of [`ScenarioRunner::advance`] for a run with restarts or an add-on.
+    pub(super) fn advance_with_restarts<E: Environment>(
+        &mut self,
+        env: &mut E,
+        deadline: SimTime,
+        inputs: &ConditionInputs,
+        done: &mut dyn FnMut(&ScenarioRunner, &E::Probe) -> bool,
+    ) -> Result<bool, RunFailure> {
+        self.supervise_until(env, deadline, inputs, done).map_err(|failure| {
+            let failed = env.probe().world().filter(|world| world.failure().is_some());
+            failed.and_then(|world| self.addon_failure(Moment::WorldFailed(world))).unwrap_or(failure)
+        })
     }
 
-    fn advance_with_restarts<E: Environment>(
+    fn supervise_until<E: Environment>(
         &mut self,
         env: &mut E,
         deadline: SimTime,
@@ -49,17 +52,17 @@ impl ScenarioRunner {
             let mut is_done = false;
             env.advance(self, until, inputs, |runner, probe| {
                 is_done = done(runner, probe);
-                is_done
-                    || runner.next_supervision() != due
-                    || runner.observer.programs.fatal_problem().is_some()
+                is_done || runner.next_supervision() != due || runner.addon_failure(Moment::Waiting).is_some()
             })?;
-            if let Some(problem) = self.observer.programs.fatal_problem() {
-                return Err(RunFailure::expectation(problem));
+            if let Some(failure) = self.addon_failure(Moment::Waiting) {
+                return Err(failure);
             }
             if is_done {
                 return Ok(true);
             }
-            self.run_liveness_probes(env)?;
+            if self.next_turn_of_addon().is_some_and(|due| due <= env.now()) {
+                self.run_addon_now(env, Phase::Due)?;
+            }
             self.restart_due_processes(env)?;
             if until >= deadline && env.now() >= deadline {
                 return Ok(false);
@@ -67,9 +70,13 @@ impl ScenarioRunner {
         }
     }
 
-    /// Returns the time of the next restart, or of the next action of a liveness probe.
+    /// Returns the time of the next restart, or of the add-on's next turn.
     fn next_supervision(&self) -> Option<SimTime> {
-        self.observer.restarts.next_due().into_iter().chain(self.observer.liveness_probes.next_due()).min()
+        self.observer.restarts.next_due().into_iter().chain(self.next_turn_of_addon()).min()
+    }
+
+    fn next_turn_of_addon(&self) -> Option<SimTime> {
+        self.client_addon()?.next_due(self)
     }
 
     fn restart_due_processes<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {

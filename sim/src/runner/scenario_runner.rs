@@ -13,24 +13,21 @@ use wire::sorted::{SortedMap, SortedSet};
 use world::rng::{SimRng, derive};
 use world::{SimTime, World};
 
+use super::addons::{AddonError, Addons, Moment};
 use super::checkpoint::CheckpointState;
+use super::environment::capabilities::Support;
 use super::environment::{ConditionInputs, Environment};
 use super::experiment::{Ending, Replay};
-use super::finish::leave_down::LeftDown;
 use super::halts::Halts;
 use super::handle::Handle;
 use super::recovery::overdue::OverdueRecovery;
 use super::script::{NoScript, Script};
-use super::servers::Servers;
-use super::snapshots::Snapshots;
-use super::startup::dependencies::NotReady;
 use super::steps::chaos::Scheduled;
 use super::steps::command::BackgroundCommand;
 use super::steps::look_ahead::LateExpectation;
-use super::{RunFailure, RunOptions};
+use super::{Filming, RunFailure, Setup};
 use crate::observer::Observer;
 use crate::observer::export::Export;
-use crate::observer::result_commands::ResultCommand;
 
 /// A step after all repetitions were expanded.
 #[derive(Clone, Debug)]
@@ -75,14 +72,11 @@ pub struct ScenarioRunner {
     pub step_listener: Option<StepListener>,
     /// Interrupts a simulated run once it returns true. Unlike a [`Handle`], it does so at the same event each time.
     pub is_over_budget: Option<fn(&World) -> bool>,
-    pub(super) servers: Servers,
-    /// The results commands that ran before any input was sent.
-    pub(super) initial_results: Vec<ResultCommand>,
-    /// The dependency because of which the run could not begin.
-    pub(super) not_ready: Option<NotReady>,
+    pub(super) addons: Addons,
     pub(super) halts: Halts,
     pub(super) invariants: super::invariants::Invariants,
-    pub(super) snapshots: Snapshots,
+    /// See [`Recorders::stacks_at`](super::Recorders::stacks_at).
+    stacks_at: Option<Duration>,
     pub(super) replay: Replay,
     pub(super) checkpoint: CheckpointState,
     pub(super) plan: Arc<Vec<PlannedStep>>,
@@ -102,9 +96,7 @@ pub struct ScenarioRunner {
     pub(super) explained: Option<(RunFailure, account::Unsettled)>,
     /// The expectation that has not come true in time, if it has ended the run.
     pub(super) late_expectation: Option<Box<LateExpectation>>,
-    pub(super) takes_census: bool,
-    pub(super) catch_up_cutoff: Option<Nanos>,
-    pub(super) is_cut_off: bool,
+    /// Prepares for intercepts that are not among the scenario's steps. It does not affect the result.
     pub(super) expects_intercepts: bool,
     pub(super) seed: u64,
     pub(super) rng: SimRng,
@@ -125,8 +117,8 @@ pub struct ScenarioRunner {
     pub(super) step_warnings: Vec<String>,
     /// The number of `chaos` steps that have ended.
     pub(super) chaos_count: u32,
-    /// Whether chaos draws only faults that Apache Kafka's nodes can have.
-    pub(super) draws_for_kafka: bool,
+    /// Set if chaos draws only the faults that the nodes of an add-on can have.
+    pub(super) possible_faults: Option<Support>,
     /// Whether chaos generated the current step.
     pub(super) in_chaos: bool,
     /// A message for each client that unexpectedly made no progress.
@@ -140,7 +132,8 @@ pub struct ScenarioRunner {
     pub(super) addresses: SortedMap<String, String>,
     /// The nodes that start later, and that no step has started yet.
     pub(super) not_joined: SortedSet<String>,
-    pub(super) left_down: LeftDown,
+    /// The nodes that the add-on keeps down while the cluster is restored.
+    pub(super) kept_down: Vec<String>,
     /// The scenario's `limit`, and from the final recovery on its `recovery_limit`.
     pub(super) time_limit: Duration,
     /// A copy of the run, if it has ended because `finally.within` has passed.
@@ -170,7 +163,7 @@ impl ScenarioRunner {
                 .filter(|node| node.starts_later)
                 .map(|node| node.name.clone())
                 .collect(),
-            left_down: LeftDown::default(),
+            kept_down: Vec::new(),
             time_limit: scenario.limit,
             overdue_recovery: None,
             recovery_warnings: Vec::new(),
@@ -181,12 +174,10 @@ impl ScenarioRunner {
             reports: Vec::new(),
             step_listener: None,
             is_over_budget: None,
-            servers: Servers::default(),
-            not_ready: None,
-            initial_results: Vec::new(),
+            addons: Addons::default(),
             halts: Halts::default(),
             invariants: Default::default(),
-            snapshots: Snapshots::default(),
+            stacks_at: None,
             replay: Replay::default(),
             checkpoint: CheckpointState::default(),
             plan: Arc::new(plan),
@@ -201,9 +192,6 @@ impl ScenarioRunner {
             met_final_checks: Vec::new(),
             explained: None,
             late_expectation: None,
-            takes_census: false,
-            catch_up_cutoff: None,
-            is_cut_off: false,
             expects_intercepts: false,
             seed,
             rng: derive(seed, "steps"),
@@ -216,7 +204,7 @@ impl ScenarioRunner {
             step_warnings: Vec::new(),
             withheld_faults: WithheldFaults::default(),
             chaos_count: 0,
-            draws_for_kafka: false,
+            possible_faults: None,
             in_chaos: false,
             stalled_clients: Vec::new(),
             max_clock_skew: 0,
@@ -226,40 +214,63 @@ impl ScenarioRunner {
         }
     }
 
-    /// Creates a runner with the options that concern it and its observer. Those that concern the environment, the
+    /// Creates a runner with the parts of `setup` that concern it and its observer. Those that concern the environment, the
     /// scenario or the script are the caller's to apply.
-    pub fn with_options(scenario: Arc<Scenario>, options: &RunOptions) -> ScenarioRunner {
-        let mut runner = ScenarioRunner::new(scenario, options.seed);
-        runner.handle.clone_from(&options.handle);
-        runner.replay.experiment.clone_from(&options.experiment);
-        runner.draws_for_kafka = options.draws_for_kafka || runner.scenario.distribution().is_some();
-        runner.invariants.add_closures(&options.invariants);
-        runner.takes_census = options.census;
-        runner.catch_up_cutoff = options.catch_up_cutoff;
-        runner.expects_intercepts = options.expects_intercepts;
-        runner.snapshots.stacks_at = options.stacks_at;
-        runner.ignore_failed_expectations = options.ignore_failed_expectations;
-        runner.observer.start_recordings(options.recordings.clone());
+    pub fn with_setup(scenario: Arc<Scenario>, setup: &Setup) -> Result<ScenarioRunner, AddonError> {
+        let Setup { addons, recorders, limits, .. } = setup;
+        let mut runner = ScenarioRunner::new(scenario, setup.seed);
+        runner.replay.experiment.clone_from(&setup.experiment);
+        runner.handle.clone_from(&limits.handle);
+        runner.ignore_failed_expectations = limits.ignores_failed_expectations;
+        runner.possible_faults = limits.faults.or_else(|| addons.nodes.as_ref()?.support());
+
+        runner.addons.clone_from(addons);
+        runner.invariants.add_closures(&addons.invariants);
+        runner.for_each_cluster(|runner| runner.observer.checkers.skip(addons.skipped_checkers()));
+        // All programs use the same cluster.
+        let cluster = runner.scenario.programs().next().map(|(client, _)| client.clusters[0]);
+        if let Some((addon, cluster)) = addons.clients.as_ref().zip(cluster) {
+            runner.observer.follow(addon.begin(&runner.scenario, setup)?, cluster);
+        }
+
+        runner.stacks_at = recorders.stacks_at;
+        runner.checkpoint.wanted.clone_from(&recorders.checkpoints);
+        runner.observer.start_recordings(recorders.recordings.clone());
         runner.record_evidence_for_recovery();
-        if options.history {
-            runner.observer.start_export(Export::new(&runner.scenario, options.seed));
+        if recorders.history {
+            runner.observer.start_export(Export::new(&runner.scenario, setup.seed));
         }
-        if options.output {
-            runner.observer.start_transcript(&runner.scenario);
-        }
-        if options.film || options.frame_bytes {
-            let builder = runner.observer.recorder.start(options.frame_bytes);
+        if recorders.film != Filming::Off {
+            let builder = runner.observer.recorder.start(recorders.film == Filming::WithBytes);
             builder.set_scenario(&runner.scenario);
-            builder.max_frames = options.max_film_frames;
+            builder.max_frames = if let Filming::UpToFrames(max) = recorders.film { Some(max) } else { None };
         }
-        if options.milestones {
-            runner.observer.milestones = Some(Box::default());
+        Ok(runner)
+    }
+
+    pub fn addons(&self) -> &Addons {
+        &self.addons
+    }
+
+    /// Returns false for a node that starts later, and that no step has started yet.
+    pub fn has_joined(&self, node: &str) -> bool {
+        !self.not_joined.contains(node)
+    }
+
+    /// Returns the words that say how far the run has got, such as `in step 3`.
+    pub fn describe_progress(&self) -> String {
+        match self.replay.log.ending {
+            Ending::Finish => "after the last step".to_owned(),
+            _ if self.label.is_empty() => "before the first step".to_owned(),
+            _ => format!("in step {}", self.label),
         }
-        runner.checkpoint.wanted.clone_from(&options.checkpoints);
-        if options.skip_checkers {
-            runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());
-        }
-        runner
+    }
+
+    /// Returns the time at which the run must end for stacks. It is known once the cluster has started.
+    #[inline]
+    pub(super) fn stacks_due(&self) -> Option<SimTime> {
+        let after = self.stacks_at.filter(|_| self.observer.origin != SimTime::ZERO)?;
+        Some(self.observer.origin + Nanos(after.0))
     }
 
     /// Appends a step to the plan, as the shell and scripts do while the run is in progress.
@@ -354,16 +365,11 @@ impl ScenarioRunner {
         }
         self.replay.log.ending = Ending::Finish;
         let finished = self.finish(env).await;
-        // A program that has not worked explains the findings and the failures of the last phase.
-        let problem = self.observer.programs.final_problem(env.simulator().is_some());
-        // The finding of a program that has not caught up says at which input it crashes.
-        let has_stalled =
-            self.observer.findings().iter().any(|(_, f)| f.violation.checker == Checker::NoProgress);
-        let problem = problem.filter(|problem| !(has_stalled && problem.is_crash()));
-        match problem.filter(|_| {
-            !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_) | RunFailure::CpuLimit(_)))
-        }) {
-            Some(problem) => Err(RunFailure::expectation(problem)),
+        let is_unfinished =
+            matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_) | RunFailure::CpuLimit(_)));
+        let end = Moment::End { is_simulated: env.simulator().is_some() };
+        match self.addon_failure(end).filter(|_| !is_unfinished) {
+            Some(failure) => Err(failure),
             None => self.tolerate(finished),
         }
     }
@@ -585,7 +591,7 @@ impl ScenarioRunner {
         }
     }
 
-    /// Stops filming a run that has outgrown [`RunOptions::max_film_frames`].
+    /// Stops filming a run that has outgrown [`Filming::UpToFrames`].
     #[inline]
     pub(super) fn drop_long_film(&mut self, world: &mut World) {
         let max_frames = self.observer.recorder.builder().and_then(|builder| builder.max_frames);

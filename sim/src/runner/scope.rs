@@ -6,7 +6,7 @@ use account::RunReport;
 use account::scope::{FaultStep, IdleClient, Scope, Unapplied, UnappliedFault, Work};
 use scenario::{Client, ClientKind, Scenario, Target, Verb};
 
-use super::environment::{ClusterProbe, apache};
+use super::environment::ClusterProbe;
 use super::{PlannedStep, ScenarioRunner};
 use crate::observer::mirrors::StartedFlow;
 
@@ -21,14 +21,11 @@ impl ScenarioRunner {
         });
         scope.withheld_faults.clone_from(&self.withheld_faults);
         scope.kafka_version =
-            self.scenario.distribution().map(|distribution| distribution.version().to_owned());
+            self.addons.distribution().map(|distribution| distribution.version().to_owned());
         scope.later_kafka_versions.clone_from(&self.later_kafka_versions);
-        scope.kafka_jars = self.scenario.distribution().map_or_else(Vec::new, |it| it.added_jars().to_vec());
-        if let Some(world) = probe.world().filter(|world| world.has_observed_nodes()) {
-            scope.kafka_errors = apache::logged_errors(world, &self.scenario, self.observer.origin);
-        }
+        scope.kafka_jars = self.addons.distribution().map_or_else(Vec::new, |it| it.added_jars().to_vec());
         scope.skipped_checkers =
-            self.scenario.skipped_checkers().iter().map(|checker| checker.name()).collect();
+            self.addons.skipped_checkers().iter().map(|checker| checker.name()).collect();
         let caveats = self.scenario.defects.iter().chain(&self.scenario.differences);
         scope.differences = caveats.map(ToString::to_string).collect();
         for planned in self.remaining_steps() {
@@ -84,14 +81,13 @@ impl ScenarioRunner {
             (ClientKind::Transactional { .. }, _) => (Work::Write, stats.acked),
             (ClientKind::Program(_), Some(delivery)) => (Work::Process, delivery.handled()),
             (ClientKind::Program(program), None)
-                if program.builtin.is_none()
-                    && self.observer.programs.dependencies.is_unused(&client.name) =>
+                if program.builtin.is_none() && self.observer.facts(&client.name).is_unused =>
             {
                 return Some(IdleClient { name: client.name.clone(), work: Work::Serve, reason: None });
             }
             // A database, or a caller of another program, has no records to show.
             (ClientKind::Program(_), None)
-                if stats.started && !self.observer.programs.uses_kafka(&client.name) =>
+                if stats.started && !self.observer.facts(&client.name).uses_kafka =>
             {
                 return None;
             }

@@ -26,7 +26,7 @@ use rayon::prelude::*;
 use scenario::Scenario;
 use sim::build;
 use sim::runner::script::NoScript;
-use sim::runner::{self, RunOptions, ScenarioRunner};
+use sim::runner::{self, ScenarioRunner, Setup};
 use story::{Story, Subject};
 use truth::{BEFORE, Snapshot, Truth};
 use wire::{Codecs, Compression};
@@ -68,7 +68,7 @@ struct Checked {
 }
 
 fn check(path: &Path, variant: Option<&str>, seed: u64) -> Checked {
-    let options = RunOptions { film: true, ..RunOptions::of_seed(seed) };
+    let options = Setup::of_seed(seed).filmed();
     let file = scenario::load(path).unwrap();
     let scenario = Arc::new(runner::drawn(&file.variant(variant).unwrap(), &options).unwrap());
     let outcome = runner::run(&scenario, &options).unwrap();
@@ -82,7 +82,7 @@ fn check(path: &Path, variant: Option<&str>, seed: u64) -> Checked {
     let instants =
         judge.times.iter().filter(|at| **at < story.run.end).map(|at| judge.instant(*at)).collect();
     let judge = Arc::new(Mutex::new(judge));
-    let mut runner = ScenarioRunner::with_options(scenario.clone(), &RunOptions::of_seed(seed));
+    let mut runner = ScenarioRunner::with_setup(scenario.clone(), &Setup::of_seed(seed)).unwrap();
     let halted = judge.clone();
     runner.halt_at(instants, move |runner, world| halted.lock().unwrap().look(runner, world));
     let world = build::world(&scenario, seed).unwrap();

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use account::{RunReport, Verdict, ViolationReport};
 use checkers::{Checker, ExemptionKind};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 const NEAR_MISS: &str = "near-miss";
 
@@ -193,7 +193,7 @@ fn run(document: &Value) -> RunReport {
 
     let file = scenario::parse(Path::new("exemption.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(1)).unwrap().report
 }
 
 /// Replaces the producer `shop` by a command with the same settings and as many messages, at the same `rate` if it has one.

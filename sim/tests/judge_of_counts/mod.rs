@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex};
 use rayon::prelude::*;
 use serde_json::Value;
 use sim::runner::script::Script;
-use sim::runner::{self, RunOptions, ScenarioRunner};
+use sim::runner::{self, ScenarioRunner, Setup};
 use wire::TopicPartition;
 use world::{ProcEvent, SimEvent, SimEventKind, SimTime, World};
 
@@ -139,7 +139,7 @@ impl Script for Watch {
 }
 
 /// Runs a scenario, and returns its JSON report.
-fn run(document: &Value, options: &RunOptions) -> Result<Value, String> {
+fn run(document: &Value, options: &Setup) -> Result<Value, String> {
     let file = scenario::parse(Path::new("draw.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).map_err(|error| error.to_string())?;
     let outcome = runner::run(&scenario, options).map_err(|error| error.to_string())?;
@@ -150,7 +150,7 @@ fn run_and_judge(plan: &Plan, seed: u64) -> Result<Judgement, String> {
     let witness = Arc::new(Mutex::new(Witness::default()));
     let watch =
         Watch { witness: witness.clone(), groups: plan.groups.iter().map(|group| group.name).collect() };
-    let options = RunOptions { script: Some(Arc::new(Mutex::new(watch))), ..RunOptions::of_seed(seed) };
+    let options = Setup { script: Some(Arc::new(Mutex::new(watch))), ..Setup::of_seed(seed) };
     let report = run(&plan.document, &options)?;
 
     let Witness { logs, clients, journal, committed, final_read_at } = &*witness.lock().unwrap();
@@ -165,7 +165,7 @@ fn run_and_judge(plan: &Plan, seed: u64) -> Result<Judgement, String> {
         judgement.count("bounds on longest_outage", bounds.len() as u64);
         let mut bounded = plan.document.clone();
         bounded["steps"].as_array_mut().unwrap().extend(bounds);
-        let second = run(&bounded, &RunOptions::of_seed(seed))?;
+        let second = run(&bounded, &Setup::of_seed(seed))?;
         if second["why"] != report["why"] {
             judgement.errors.push(("longest_outage".to_owned(), second["why"].to_string()));
         }

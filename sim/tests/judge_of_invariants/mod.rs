@@ -16,7 +16,7 @@ use std::path::Path;
 use account::{InvariantKind, InvariantOutcome, OutcomeKind};
 use rayon::prelude::*;
 use serde_json::{Value, json};
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 use invariant::{Field, Invariant, Subject};
 use moments::Moment;
@@ -95,7 +95,7 @@ fn holds(invariant: &Invariant, partition: i32, moment: &Moment<'_>) -> Option<b
     if results.contains(&Some(false)) { Some(false) } else { (!results.contains(&None)).then_some(true) }
 }
 
-fn run(document: &Value, options: &RunOptions) -> Outcome {
+fn run(document: &Value, options: &Setup) -> Outcome {
     let file = scenario::parse(Path::new("draw.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
     runner::run(&scenario, options).unwrap()
@@ -125,7 +125,7 @@ impl Comparison {
 
 fn compare(draw: u64) -> Vec<Comparison> {
     let generator::Plan { mut document, invariants } = generator::draw(draw);
-    let plain = run(&document, &RunOptions::of_seed(draw)).report;
+    let plain = run(&document, &Setup::of_seed(draw)).report;
     let last_step = plain.steps.last().unwrap();
     assert_eq!(last_step.held, Some(true), "draw {draw}: {:?}", plain.reason);
     let end = nanos(last_step.at_seconds);
@@ -133,12 +133,12 @@ fn compare(draw: u64) -> Vec<Comparison> {
     let overtime_ms = generator::GRACES_MS.into_iter().max().unwrap() + 1;
     let mut prolonged = document.clone();
     prolonged["steps"].as_array_mut().unwrap().push(json!({ "wait": format!("{overtime_ms}ms") }));
-    let filmed = run(&prolonged, &RunOptions { film: true, ..RunOptions::of_seed(draw) });
+    let filmed = run(&prolonged, &Setup::of_seed(draw).filmed());
     let moments = moments::moments(filmed.film.as_ref().unwrap(), end + overtime_ms * NANOS_PER_MS);
 
     document["invariants"] =
         invariants.iter().enumerate().map(|(index, it)| it.to_json(&index.to_string())).collect();
-    let watched = run(&document, &RunOptions::of_seed(draw)).report;
+    let watched = run(&document, &Setup::of_seed(draw)).report;
     assert_eq!(watched.invariants.len(), invariants.len());
 
     let mut comparisons = Vec::new();

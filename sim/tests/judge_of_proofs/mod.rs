@@ -17,7 +17,7 @@ use std::ops::Range;
 use rayon::prelude::*;
 use search::Effort;
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use generator::Draw;
 use table::Table;
@@ -37,7 +37,7 @@ fn numbers() -> Range<u64> {
 fn reports_of(document: &Value, seed: u64) -> (Value, String) {
     let scenario = table::load(document);
     let reproduce = format!("highwater run drawn.json --seed {seed}");
-    let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
+    let options = Setup { reproduce, ..Setup::of_seed(seed) };
     let mut outcome = runner::run(&scenario, &options).unwrap();
     search::investigate(&scenario, &options, &mut outcome, Effort::Budgeted).unwrap();
 

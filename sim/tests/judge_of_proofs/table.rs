@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use scenario::Scenario;
 use serde_json::{Value, json};
-use sim::runner::{self, Outcome, RunOptions};
+use sim::runner::{self, Outcome, Setup};
 
 use super::generator::{Draw, Purpose};
 
@@ -162,7 +162,7 @@ fn document_without(draw: &Draw, deleted: &Steps) -> Value {
 fn run_without(draw: &Draw, mut deleted: Steps) -> (Value, Steps) {
     loop {
         let scenario = load(&document_without(draw, &deleted));
-        let outcome = runner::run(&scenario, &RunOptions::of_seed(draw.seed)).unwrap();
+        let outcome = runner::run(&scenario, &Setup::of_seed(draw.seed)).unwrap();
         let report = report_of(&outcome);
 
         let kept: Vec<usize> = (0..draw.steps.len()).filter(|index| !deleted.contains(index)).collect();

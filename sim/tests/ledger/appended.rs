@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use account::RunReport;
 use scenario::ClientKind;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use crate::draws::{Draw, for_all};
 
 impl Draw {
     fn run_with(&mut self, steps: &[Value]) -> RunReport {
         self.document["steps"].as_array_mut().unwrap().extend_from_slice(steps);
-        let options = RunOptions { ignore_failed_expectations: true, ..RunOptions::of_seed(self.seed) };
+        let options = Setup::of_seed(self.seed).ignoring_failed_expectations();
         runner::run(&self.scenario().unwrap(), &options).unwrap().report
     }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use account::ledger::{Balance, Reader, Removal, Unchecked};
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 fn document(clients: Value, steps: &[Value]) -> Value {
     let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 0 });
@@ -30,7 +30,7 @@ fn run(document: &Value) -> RunReport {
 fn run_seed(document: &Value, seed: u64) -> RunReport {
     let file = scenario::parse(Path::new("test.json"), document.to_string());
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    runner::run(&scenario, &RunOptions::of_seed(seed)).unwrap().report
+    runner::run(&scenario, &Setup::of_seed(seed)).unwrap().report
 }
 
 fn passes(document: &Value) -> RunReport {

@@ -16,7 +16,7 @@ use scenario::Scenario;
 use scenario::mutants::Mutant;
 use scenario::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use search::hunt;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -80,7 +80,7 @@ fn occurs_without_a_mutant(violation: &ViolationReport) -> bool {
 /// Runs a mutant's scenario with unrelated faults. Returns whether the bug showed, or how it was exempted.
 fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64) -> Result<bool, String> {
     let (document, seed) = (proving.with_unrelated(draw), proving.seed);
-    let Ok(outcome) = runner::run(&proving.scenario(&document), &RunOptions::of_seed(seed)) else {
+    let Ok(outcome) = runner::run(&proving.scenario(&document), &Setup::of_seed(seed)) else {
         return Ok(false);
     };
     let by_checker = outcome.report.violations.iter().filter(|v| entry.is_caught_by(&v.name));
@@ -148,7 +148,7 @@ fn a_restarted_leader_without_metadata_exempts_no_mutant() {
     let text = include_str!("restarted-leader.json").to_owned();
     let file = scenario::parse(Path::new("restarted-leader.json"), text);
     let scenario = file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"));
-    let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
+    let report = runner::run(&scenario, &Setup::of_seed(1)).unwrap().report;
 
     let found: Vec<_> = report.violations.iter().map(|v| (v.name.as_str(), v.guaranteed)).collect();
     assert_eq!(found, [("LeaderCandidateCompleteness", true)]);

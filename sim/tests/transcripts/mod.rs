@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use scenario::Verb;
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// A command of a session.
 #[derive(Debug, Default)]
@@ -142,7 +142,7 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
         .collect();
     let file = scenario::parse(Path::new("session.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let mut scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
-    let options = RunOptions::of_seed(1);
+    let options = Setup::of_seed(1);
     let report = loop {
         let report = runner::run(&scenario, &options).unwrap().report;
         let Some(failed) = report.steps.iter().find(|step| step.held == Some(false)) else { break report };

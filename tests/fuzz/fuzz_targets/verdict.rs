@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use checkers::program::Programs;
 use libfuzzer_sys::fuzz_target;
+use programs::verdict::Programs;
 use scenario::program::{Delivery, Guarantee, Sink, Source};
 use wire::sans_io::ConnId;
 use world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};

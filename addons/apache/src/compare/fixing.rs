@@ -9,7 +9,7 @@ use scenario::fault::{Action, GeneratedStep, Until};
 use scenario::{Duration, LoadError, Scenario, ScenarioFile};
 use serde_json::{Value, json};
 use sim::runner::steps::chaos::{self, ScheduleError};
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, RunError, Setup};
 
 /// Kafka gives up a controlled shutdown after five minutes.
 const LONGEST_SHUTDOWN: Duration = Duration(6 * 60 * 1_000_000_000);
@@ -30,19 +30,21 @@ pub fn fix(
     file: &ScenarioFile,
     variant: Option<&str>,
     overrides: &[String],
-    options: &RunOptions,
+    setup: &Setup,
 ) -> Result<ScenarioFile, FixError> {
     // The run is of this document, because a variant's steps have other indexes in the file.
     let document = file.document(variant, overrides)?;
-    let options =
-        RunOptions { film: true, ignore_failed_expectations: true, draws_for_kafka: true, ..options.clone() };
-    let outcome = runner::run(&with_document(file, &document)?.variant(None)?, &options)?;
+    let mut setup = setup.clone().filmed().ignoring_failed_expectations();
+    setup.limits.faults = Some(crate::nodes::SUPPORT);
+    let with_document =
+        |document: &Value| with_document(file, document).map(|it| setup.addons.with_secrets(it));
+    let outcome = runner::run(&with_document(&document)?.variant(None)?, &setup)?;
 
     let mut document = chaos::with_drawn_options(&document, &outcome.report);
     if let Some(steps) = document.get_mut("steps") {
         fix_waits(steps, &mut durations(&outcome.report.steps));
     }
-    let drawn = with_document(file, &document)?.variant(None)?;
+    let drawn = with_document(&document)?.variant(None)?;
     let mut document = chaos::fixed(&document, &awaiting_stops(&outcome.report.schedule, &drawn))?;
 
     let film = outcome.film.expect("the run was filmed");
@@ -54,14 +56,12 @@ pub fn fix(
             assign_replicas(topics, Some(name), &film);
         }
     }
-    Ok(with_document(file, &document)?)
+    Ok(with_document(&document)?)
 }
 
 fn with_document(file: &ScenarioFile, document: &Value) -> Result<ScenarioFile, LoadError> {
     let text = serde_json::to_string_pretty(document).expect("a JSON value always serializes");
-    let mut changed = scenario::parse_generated(&file.path, text + "\n")?;
-    changed.program_host.clone_from(&file.program_host);
-    Ok(changed)
+    scenario::parse_generated(&file.path, text + "\n")
 }
 
 /// Returns the nanoseconds that each step took, or `None` if it has failed or was not reached.

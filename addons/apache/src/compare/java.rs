@@ -8,12 +8,16 @@
 //!
 //! Stand-ins do not need `--allow-programs`, and do not allow a scenario's own programs.
 
+use std::sync::Arc;
+
 use account::{OutageKind, RunReport};
+use programs::ProgramsAddon;
 use scenario::condition::{ClientFigure, FieldCheck, FieldType, Figure, Named, Test};
 use scenario::program::Program;
 use scenario::{Checker, Client, ClientKind, Commit, Scenario, StartPosition, Subject, Verb};
 use sim::runner::environment::capabilities::any_verb;
 
+use super::OnRelease;
 use super::outcomes::Outcomes;
 use crate::release::JavaClient;
 
@@ -114,12 +118,15 @@ fn replaced_names(scenario: &Scenario) -> Vec<String> {
 }
 
 /// Returns a scenario that has passed [`check_java_client`], with stand-ins for its producers and consumers.
-pub fn with_java_client(scenario: &Scenario, java: &JavaClient) -> Scenario {
+pub fn with_java_client(on_release: OnRelease, java: &JavaClient) -> OnRelease {
+    let OnRelease { ref scenario, mut addons } = on_release;
     // The permission that the stand-ins get must not extend to the programs of the file.
-    assert!(scenario.check_programs_allowed().is_ok(), "the scenario has already run on the core");
+    assert!(addons.check_allowed(scenario).is_ok(), "the scenario has already run on the core");
+
+    addons.host.get_or_insert_with(|| java.host.clone());
+    addons.clients.get_or_insert_with(|| Arc::new(ProgramsAddon::default()));
 
     let mut changed = scenario.clone();
-    changed.program_host.get_or_insert_with(|| java.host.clone());
     for client in changed.clients.iter_mut().filter(|client| is_replaced(client)) {
         client.kind = ClientKind::Program(Box::new(Program {
             command: command(scenario, client, java),
@@ -130,7 +137,7 @@ pub fn with_java_client(scenario: &Scenario, java: &JavaClient) -> Scenario {
     }
 
     changed.finally.violations.has.retain(|violation| !needs_client(&violation.name));
-    changed
+    OnRelease { scenario: changed, addons }
 }
 
 fn command(scenario: &Scenario, client: &Client, java: &JavaClient) -> Vec<String> {
@@ -226,10 +233,8 @@ impl Outcomes {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
-    use std::sync::Arc;
 
     use serde_json::{Value, json};
-    use world::program::ProgramHost;
 
     use super::*;
 
@@ -273,8 +278,10 @@ mod tests {
         let original = scenario(&consumer, &json!({ "wait": "1s" }));
         check_java_client(&original).unwrap();
 
-        let host = Arc::new(ProgramHost::new(Path::new("highwater"), Path::new(".")));
-        let changed = with_java_client(&original, &JavaClient { jvm: vec!["java".to_owned()], host });
+        let host = Arc::new(programs::host(Path::new("highwater"), Path::new(".")));
+        let on_release = OnRelease { scenario: original.clone(), addons: Default::default() };
+        let changed =
+            with_java_client(on_release, &JavaClient { jvm: vec!["java".to_owned()], host }).scenario;
         assert_eq!(
             Vec::from_iter(changed.programs().map(|(_, program)| program.command.join(" "))),
             [

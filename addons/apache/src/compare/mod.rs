@@ -26,7 +26,7 @@ use rayon::prelude::*;
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use sim::runner::handle::Handle;
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, Addons, RunError, Setup};
 
 pub use fixing::{FixError, fix};
 pub use java::{JavaClientRefusal, check_java_client, with_java_client};
@@ -103,7 +103,16 @@ pub struct Observed {
     pub differs: bool,
 }
 
+/// A scenario with the add-ons that run it on a release.
+#[derive(Clone, Debug)]
+pub struct OnRelease {
+    pub scenario: Scenario,
+    pub addons: Addons,
+}
+
 pub struct Options {
+    /// Those of the runs on the core.
+    pub addons: Addons,
     /// The first seed of the core.
     pub seed: u64,
     pub seed_of_releases: u64,
@@ -122,8 +131,13 @@ pub struct Observation {
 }
 
 impl Observation {
-    pub fn of(scenario: &Scenario, seed: u64, options: &Options) -> Result<Observation, RunError> {
-        let (report, outcomes) = run(scenario, seed, options, java::has_java_client(scenario))?;
+    pub fn of(
+        scenario: &Scenario,
+        addons: &Addons,
+        seed: u64,
+        options: &Options,
+    ) -> Result<Observation, RunError> {
+        let (report, outcomes) = run(scenario, addons, seed, options, java::has_java_client(scenario))?;
         let version = report.scope.kafka_version.clone().unwrap_or_default();
         Ok(Observation { version, run: Run::of(&report, &outcomes), outcomes })
     }
@@ -156,10 +170,11 @@ impl JudgedRun {
 /// Returns `None` if it is interrupted.
 pub fn compare(
     on_core: &Scenario,
-    on_releases: &[Scenario],
+    on_releases: &[OnRelease],
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
-    let observe = |scenario| Observation::of(scenario, options.seed_of_releases, options);
+    let observe =
+        |it: &OnRelease| Observation::of(&it.scenario, &it.addons, options.seed_of_releases, options);
     let observations = on_releases.par_iter().map(observe).collect::<Result<_, _>>()?;
     compare_with(on_core, observations, options)
 }
@@ -171,7 +186,8 @@ pub fn compare_with(
     options: &Options,
 ) -> Result<Option<Comparison>, RunError> {
     let compares_java_client = observations.iter().any(|it| it.run.client == ClientLibrary::Java);
-    let run = |scenario: &Scenario, seed: u64| run(scenario, seed, options, compares_java_client);
+    let run =
+        |scenario: &Scenario, seed: u64| run(scenario, &options.addons, seed, options, compares_java_client);
 
     let (first, outcomes) = run(on_core, options.seed)?;
     let mut core = Seeds { runs: vec![outcomes], tolerances: Tolerances::of(on_core, &first) };
@@ -203,15 +219,14 @@ pub fn compare_with(
 
 fn run(
     scenario: &Scenario,
+    addons: &Addons,
     seed: u64,
     options: &Options,
     compares_java_client: bool,
 ) -> Result<(RunReport, Outcomes), RunError> {
     // Continue after a failed expectation, so that later steps are compared too.
-    let handle = Some(options.handle.clone());
-    let run =
-        RunOptions { film: true, ignore_failed_expectations: true, handle, ..RunOptions::of_seed(seed) };
-    let mut outcome = runner::run(scenario, &run)?;
+    let setup = Setup::new(seed, addons).filmed().ignoring_failed_expectations().stoppable(&options.handle);
+    let mut outcome = runner::run(scenario, &setup)?;
 
     let mut outcomes = Outcomes {
         client: if java::has_java_client(scenario) { ClientLibrary::Java } else { ClientLibrary::Highwater },

@@ -25,7 +25,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * Does what a producer or a consumer of a scenario does, with Apache Kafka's client.
  *
  * <p>The arguments are the kind, and then Kafka's settings as NAME=VALUE. System properties have the scenario's keys.
- * Standard output has what only the application knows, in the lines that sim/src/observer/stand_ins.rs describes.
+ * Standard output has what only the application knows, as addons/programs/src/observer/stand_ins.rs describes.
  *
  * <p>This file stays valid for Java 17: it is compiled with the user's JDK, which may be any that Kafka supports.
  */

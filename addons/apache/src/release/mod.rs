@@ -21,8 +21,9 @@ use std::sync::Arc;
 use broker_core::config::{NodeConfig, without_listener_prefix};
 use broker_core::node::NewCluster;
 use bytes::Bytes;
-use guest::protocol::{NodeFiles, STATE_DIR, SupervisorCommand};
+use guest::protocol::{NodeFiles, STATE_DIR};
 use sim::runner::handle::Handle;
+use supervisor::SupervisorCommand;
 use world::program::node::{Distribution, LogLine, LoggedError};
 use world::program::{DirImage, LaunchOptions, ProgramHost};
 use world::{ObservedNodes, ProgramCode, ProgramSpec};
@@ -127,7 +128,7 @@ impl Release {
             added_jars: added_jars.iter().map(file_name).collect(),
             java: java.executable.clone(),
             host: Arc::new(ProgramHost {
-                supervisor: context.supervisor.clone(),
+                launcher: Arc::new(context.supervisor.clone()),
                 working_dir: dir.to_owned(),
                 env: Vec::new(),
                 given: Default::default(),

@@ -14,12 +14,12 @@ use std::process::Command;
 
 use broker_core::log::checkpoint::META_PROPERTIES;
 use guest::protocol::{DISK_DIR, NodeFiles, STATE_DIR};
-use sim::runner::environment::apache::LOG_PREFIX_CHARS;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use super::error::{ReleaseError, at};
 use super::jars::{Jars, LOG4J_FILE};
 use super::{Context, PROPERTIES_FILE, Release, Template, log, tools};
+use crate::nodes::{self, LOG_PREFIX_CHARS};
 
 pub const CLASS_LIST: &str = "classes.txt";
 pub const CLASS_ARCHIVE: &str = "classes.jsa";
@@ -125,20 +125,22 @@ fn files_below(dir: &Path, prefix: &str) -> std::io::Result<Template> {
 
 /// Runs a small cluster, and keeps the names of its settings and its classes.
 fn warm_up(release: Release, context: &Context<'_>) -> Result<(), ReleaseError> {
-    let mut file = scenario::parse(Path::new("warm-up.json"), WARM_UP.to_owned())
+    let file = scenario::parse(Path::new("warm-up.json"), WARM_UP.to_owned())
         .expect("the warm-up is a valid scenario");
-    file.observed_nodes = Some(release.nodes());
     let scenario = file.variant(None).expect("the warm-up is a valid scenario");
     let disks = tempfile::tempdir_in(release.dir()).map_err(at(release.dir()))?;
-    let (keep_disks, handle) = (Some(disks.path().to_owned()), Some(context.handle.clone()));
+
+    let mut setup = Setup::default().stoppable(context.handle);
+    setup.addons.nodes = Some(nodes::addon(release.nodes()));
+    setup.recorders.disks = Some(disks.path().to_owned());
+    setup.recorders.output = true;
+
     let failed = |output: String| ReleaseError::Failed {
         version: described(&release),
         action: "run a small cluster",
         output,
     };
-    let outcome =
-        runner::run(&scenario, &RunOptions { keep_disks, handle, node_logs: true, ..RunOptions::default() })
-            .map_err(|error| failed(error.to_string()))?;
+    let outcome = runner::run(&scenario, &setup).map_err(|error| failed(error.to_string()))?;
     if context.handle.is_stopped() {
         return Err(ReleaseError::Interrupted);
     }

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use guest::protocol::{DiskChange, ExitStatus, Input, Launch, NodeFiles, Output, Resume};
 use os::process_group::ProcessGroup;
-use supervisor::Supervisor;
 use world::time::WALL_EPOCH_MS;
 
 use super::error::{ReleaseError, at};
@@ -68,8 +67,7 @@ pub fn run_in_virtual_time(
         trace: false,
         node: Some(files),
     };
-    let mut supervisor =
-        Supervisor::start(&release.host.supervisor, &launch).map_err(|error| error.to_string())?;
+    let mut supervisor = release.host.launcher.launch(&launch).map_err(|error| error.to_string())?;
     let (mut now, mut inputs, mut printed) = (0, vec![Input::Hosts(Vec::new())], Vec::new());
     while now < VIRTUAL_TIME_LIMIT {
         let wall = WALL_EPOCH_MS * 1_000_000 + now as i64;

@@ -14,8 +14,8 @@ use apache::release::{Context, Release, Source};
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sim::runner::{self, RunOptions};
-use world::program::ProgramHost;
+use sim::runner::{self, Addons, Setup};
+use supervisor::SupervisorCommand;
 
 /// The default of `--core-seeds`.
 const CORE_SEEDS: u64 = 200;
@@ -33,7 +33,13 @@ pub struct Pair {
 }
 
 fn options() -> Options {
-    Options { seed: 1, seed_of_releases: 1, max_seeds: CORE_SEEDS, handle: Default::default() }
+    Options {
+        addons: Addons::default(),
+        seed: 1,
+        seed_of_releases: 1,
+        max_seeds: CORE_SEEDS,
+        handle: Default::default(),
+    }
 }
 
 impl Pair {
@@ -44,7 +50,7 @@ impl Pair {
         let on_core = file.variant(None).unwrap_or_else(|error| panic!("{error}"));
 
         // A scenario that fails on both sides would be the same too.
-        let report = runner::run(&on_core, &RunOptions::of_seed(1)).unwrap().report;
+        let report = runner::run(&on_core, &Setup::of_seed(1)).unwrap().report;
         let failed = report.steps.iter().find(|step| step.held == Some(false));
         assert!(failed.is_none(), "{name}: {failed:?}\n{document}");
 
@@ -59,7 +65,7 @@ impl Pair {
     }
 
     pub fn run_core(&self) -> Observation {
-        Observation::of(&self.on_core, 1, &options()).unwrap()
+        Observation::of(&self.on_core, &Addons::default(), 1, &options()).unwrap()
     }
 
     /// Returns what `highwater compare` finds different or cannot decide. It is empty for SAME.
@@ -79,10 +85,10 @@ fn record(on_core: &Scenario, version: &str) -> Observation {
     let binary = binary.expect("this scenario has no recording: see addons/apache/tests/recordings/mod.rs");
 
     let options = options();
-    let supervisor = ProgramHost::new(&binary, Path::new(".")).supervisor;
+    let supervisor = SupervisorCommand::of_highwater(&binary);
     let context = Context { supervisor, build: "recordings", handle: &options.handle, announce: &|_| {} };
     let release = Release::load(&Source::Maven(version.to_owned()), &[], &context).unwrap();
 
-    let on_kafka = Scenario { observed_nodes: Some(release.nodes()), ..on_core.clone() };
-    Observation::of(&on_kafka, options.seed_of_releases, &options).unwrap()
+    let on_kafka = Addons { nodes: Some(apache::nodes::addon(release.nodes())), ..Addons::default() };
+    Observation::of(on_core, &on_kafka, options.seed_of_releases, &options).unwrap()
 }

@@ -11,12 +11,13 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Weak};
 
 use guest::inspection::{StackDump, ThreadState};
-use guest::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
+use guest::protocol::{Error, Launch, Resume, Slice};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::channel::Channel;
 use super::{Request, internal, sys};
+use crate::SupervisorCommand;
 
 /// Follows any failure of the supervisor's own start. Emulators hide themselves, and each fails at another call.
 const CONTAINERS: &str = "If this is a container: Docker's default seccomp profile is enough, but an emulated amd64 \

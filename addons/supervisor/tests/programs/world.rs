@@ -3,8 +3,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
+use guest::Guest;
 use guest::protocol::*;
-use supervisor::Supervisor;
+use supervisor::{Supervisor, SupervisorCommand};
 use tempfile::TempDir;
 
 pub const SECOND: u64 = 1_000_000_000;

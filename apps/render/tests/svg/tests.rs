@@ -1,14 +1,14 @@
 //! Checks that pictures of real runs show what happened in them.
 
 use render::svg::{draw, parse_selection, parse_time};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 /// Draws a picture of a built-in scenario.
 fn picture_of(lab: &str, selection: Option<&str>, at: Option<&str>) -> Result<String, String> {
     let path = format!("{}/../../scenarios/labs/{lab}.json", env!("CARGO_MANIFEST_DIR"));
     let file = scenario::load(path.as_ref()).unwrap();
     let scenario = file.variant(None).unwrap();
-    let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(7) }).unwrap();
+    let outcome = runner::run(&scenario, &Setup::of_seed(7).filmed()).unwrap();
     let (selection, at) =
         (selection.map(|text| parse_selection(text).unwrap()), at.map(|text| parse_time(text).unwrap()));
     draw(outcome.film.as_ref().unwrap(), &scenario, &outcome.report, selection.as_ref(), at)

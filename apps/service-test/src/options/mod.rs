@@ -41,7 +41,7 @@ pub struct Options {
     /// The program's name as a client.
     pub name: String,
     pub command: Vec<String>,
-    /// The variables of `--env`, as a scenario has them. Their values are in the [`ProgramHost`](scenario::program::ProgramHost).
+    /// The variables of `--env`, as a scenario has them. Their values are in the [`ProgramHost`](world::program::ProgramHost).
     pub env: Map<String, Value>,
     pub instances: u32,
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 
 use super::trace::RunTrace;
 use crate::faults::episode::Episode;

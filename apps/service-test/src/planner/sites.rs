@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 use wire::{ApiKey, ErrorCode};
 use world::intercept::Api;
 

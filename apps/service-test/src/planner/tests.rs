@@ -1,6 +1,6 @@
 //! Tests the planner on the traces of an imagined consumer, without any program.
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 use wire::{ApiKey, ErrorCode};
 use world::intercept::Api;
 

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 
 use crate::faults::episode::Episode;
 use crate::setup::setting::Setting;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use account::plain::sanitize_line;
-use scenario::program::ProgramHost;
 use scenario::secrets::Secrets;
 use wire::security::HIDDEN;
+use world::program::ProgramHost;
 use world::program::leftovers::FileAccess;
 
 /// The folders in which runtimes and build tools keep what they can make again.
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_name_from_a_variable_is_hidden() {
-        let mut host = ProgramHost::new(Path::new("highwater"), Path::new("."));
+        let mut host = programs::host(Path::new("highwater"), Path::new("."));
         host.given.insert("DB".to_owned(), "sqlite:////srv/tenant-4711.db".into());
         assert_eq!(without_values(Path::new("./state/tenant-4711.db"), &host), Path::new("./state/[hidden]"));
     }

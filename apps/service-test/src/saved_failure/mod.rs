@@ -16,6 +16,7 @@ use scenario::format::saved_failure::KEY;
 use search::sweep::failure_id::FailureId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sim::runner::Addons;
 
 use crate::findings::{Finding, failure_id};
 use crate::json::seconds;
@@ -103,7 +104,7 @@ pub fn document(run: &Run, executor: &Executor) -> Value {
         episodes: episodes.map(|(episode, it)| SavedEpisode::new(episode, &it.fired, &run.setup)).collect(),
         setting: run.setup.setting,
         shifted_step: (preamble > 0).then(|| run.setup.opening_steps(&run.episodes).len() + preamble - 1),
-        surroundings: Surroundings::of(&scenario, executor.build()),
+        surroundings: Surroundings::of(&scenario, executor.addons(), executor.build()),
     };
     document[KEY] = reports::json::to_value(&failure);
     document
@@ -182,8 +183,8 @@ impl SavedFailure {
     }
 
     /// Returns a sentence on why a run of `scenario` is not the recorded one.
-    pub fn changes(&self, scenario: &Scenario, build: &str) -> String {
-        let changed = self.surroundings.differences(&Surroundings::of(scenario, build));
+    pub fn changes(&self, scenario: &Scenario, addons: &Addons, build: &str) -> String {
+        let changed = self.surroundings.differences(&Surroundings::of(scenario, addons, build));
         if changed.is_empty() {
             "This run differs from the recorded one, so another file of the program, a library, the scenario or the \
              machine has changed."

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
+use sim::runner::Addons;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A larger file is known by its size alone.
@@ -16,16 +17,16 @@ const KAFKA: &str = "Apache Kafka";
 pub struct Surroundings(BTreeMap<String, String>);
 
 impl Surroundings {
-    pub fn of(scenario: &Scenario, build: &str) -> Surroundings {
+    pub fn of(scenario: &Scenario, addons: &Addons, build: &str) -> Surroundings {
         let mut all = Surroundings::default();
         all.add("Highwater's build", build.as_bytes());
-        if let Some(release) = scenario.distribution() {
+        if let Some(release) = addons.distribution() {
             all.add(
                 KAFKA,
                 [release.fingerprint(), release.log_level().unwrap_or_default()].concat().as_bytes(),
             );
         }
-        let Some(host) = &scenario.program_host else { return all };
+        let Some(host) = &addons.host else { return all };
 
         all.add("the folder", host.working_dir.as_os_str().as_encoded_bytes());
         for (name, value) in &host.env {

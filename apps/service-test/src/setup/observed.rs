@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use account::FinalState;
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 
 use super::model::Model;
 use super::pace::Pace;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 use world::intercept::Api;
 
 /// The longest interval for which a fault waits, in seconds. Intervals of up to five minutes are common.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 use wire::ApiKey;
 use world::intercept::Api;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sim::runner::CensusEntry;
+use programs::CensusEntry;
 
 use crate::faults::episode::Episode;
 use crate::faults::target::Target;

@@ -267,7 +267,7 @@ fn kept_failures(test: &mut Test) -> Result<Vec<KeptFailure>, String> {
         }
 
         kept.push(stored.aim(&test.setup, &test.executor)?);
-        if stored.record.was_on_kafka() && test.plan.cases[0].scenario.distribution().is_none() {
+        if stored.record.was_on_kafka() && test.plan.cases[0].addons.distribution().is_none() {
             test.results
                 .notes
                 .push(format!("{path} failed on Apache Kafka, and may need --kafka to fail again."));

@@ -14,8 +14,9 @@ use ::search::sweep::pool::StopReason;
 use ::search::sweep::seeds::SeedSet;
 use ::search::sweep::summary::RunSummary;
 use scenario::format::saved_failure::FOLDER_SUFFIX;
-use scenario::program::ProgramHost;
 use serde_json::Map;
+use sim::runner::addons::{Addons, NodeAddon};
+use world::program::ProgramHost;
 
 use crate::findings;
 use crate::findings::entry::{self, Entry};
@@ -70,7 +71,7 @@ pub struct TeamFiles {
 
 /// The release of Apache Kafka on which a test runs.
 pub struct KafkaChoice {
-    pub nodes: world::ObservedNodes,
+    pub nodes: Arc<dyn NodeAddon>,
     /// The options of `highwater run` that select it, with a leading space.
     pub arguments: String,
 }
@@ -113,19 +114,15 @@ impl Test {
     ) -> Result<Test, String> {
         let setup = Setup::new(&given).map_err(|error| format!("error: {error}"))?;
         let seeds = schedule.seeds(&setup);
-        let nodes = kafka.as_ref().map(|kafka| kafka.nodes.clone());
         let mut results = Results::default();
-        results.notes.extend(sim::runner::environment::apache::scope_note(nodes.as_ref(), &[]));
         host.given = given.env.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
         let variables: Vec<String> =
             host.given.iter().map(|(name, value)| format!("{name}={}", value.expose())).collect();
-        let executor = Executor::new(
-            Arc::new(host),
-            build,
-            given.live.then(live::Options::default),
-            nodes,
-            schedule.budget,
-        );
+        let nodes = kafka.as_ref().map(|kafka| kafka.nodes.clone());
+        let addons = Addons { nodes, ..programs::addons(Some(Arc::new(host))) };
+        results.notes.extend(addons.scope_note(&[]));
+        let executor =
+            Executor::new(addons.clone(), build, given.live.then(live::Options::default), schedule.budget);
         let (file, scenario) = executor
             .load(
                 &setup.options.file_name(seeds.first()),
@@ -133,13 +130,15 @@ impl Test {
             )
             .map_err(|error| format!("error: {error}"))?;
 
-        let mut arguments = format!("{}{}", scenario.allow_flag(), if given.live { " --live" } else { "" });
+        let mut arguments =
+            format!("{}{}", addons.allow_flag(&scenario), if given.live { " --live" } else { "" });
         arguments.extend(kafka.map(|kafka| kafka.arguments));
         let case = Case {
             member: None,
             recorded_failure: None,
             is_saved_failure: false,
             scenario: Arc::new(scenario),
+            addons: addons.clone(),
             variant: None,
             matrix: Map::new(),
             cell: Vec::new(),
@@ -158,7 +157,7 @@ impl Test {
             cases: vec![case],
             shard: schedule.shard.unwrap_or((1, 1)),
             // Shards with other values are runs of another test.
-            fingerprint: file.fingerprint(&[kinds, variables].concat()),
+            fingerprint: file.fingerprint(&[kinds, variables].concat(), addons.observed_nodes()),
             skipped: Vec::new(),
         };
         Ok(Test {

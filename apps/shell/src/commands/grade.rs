@@ -77,7 +77,7 @@ fn parse(path: &str, text: String) -> Result<ScenarioFile, Failure> {
     let file = scenario::parse(Path::new(path), text).map_err(|error| Failure::refused(error.to_string()))?;
     let scenario = file.variant(None).map_err(|error| Failure::refused(error.to_string()))?;
     scenario
-        .check_programs_allowed()
+        .check_programs_allowed(None)
         .map_err(|refusal| format!("error: {refusal}\n  = help: grade runs no programs"))?;
     Ok(file)
 }

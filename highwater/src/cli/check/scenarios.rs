@@ -86,7 +86,7 @@ fn validate(path: &Path, kafka: &KafkaArgs) -> Result<ValidFile, Error> {
     for variant in variants {
         let scenario = input.file.with_overrides(variant.as_deref(), &input.overrides(&[]));
         let scenario = scenario.map_err(input::load_error)?;
-        apache::check(&scenario, &input.file)?;
+        apache::check(&scenario, &input.addons, &input.file)?;
 
         let place = variant.as_ref().map(|name| format!("variant {name}: ")).unwrap_or_default();
         let warnings = scenario.warnings.iter().chain(&scenario.override_warnings);

@@ -8,7 +8,7 @@ use scenario::text::quote_path;
 use scenario::{ALLOW_NO_EFFECT, ScenarioFile};
 use search::explore::findings::{self, Run};
 use search::explore::{self, GeneratedScenario, kafka};
-use world::ObservedNodes;
+use sim::runner::Addons;
 
 use super::ExploreArgs;
 use crate::cli::apache;
@@ -25,7 +25,7 @@ const SEEDS_FOR_EFFECT: u64 = 200;
 #[derive(Clone)]
 pub(super) struct Explorer {
     edits: Edits,
-    pub kafka: Option<ObservedNodes>,
+    pub addons: Addons,
     /// The options that select the release, with a leading space.
     arguments: String,
     /// Where scenarios are written.
@@ -46,10 +46,10 @@ impl Explorer {
             );
         }
 
-        let kafka = args.kafka.only_release()?;
+        let addons = Addons { nodes: args.kafka.only_release()?, ..Addons::default() };
         let explorer = Explorer {
             edits: args.edits.clone(),
-            kafka,
+            addons,
             arguments: args.kafka.arguments(),
             dir: args.out.clone().unwrap_or_else(|| RESULTS_FOLDER.into()),
             renamed: Arc::default(),
@@ -97,11 +97,15 @@ impl Explorer {
 
         let edits = edits.arguments(&generated.scenario);
         let again = format!("highwater explore --seed {seed}{edits}{}", self.arguments);
-        findings::run_generated(generated, seed, again).map_err(|error| error.to_string())
+        findings::run_generated(generated, &self.addons, seed, again).map_err(|error| error.to_string())
     }
 
     pub fn generate(&self, seed: u64) -> GeneratedScenario {
-        self.kafka.as_ref().map_or_else(|| explore::generate(seed), |nodes| kafka::generate(seed, nodes))
+        if self.addons.nodes.is_some() {
+            kafka::generate(seed, &self.addons)
+        } else {
+            explore::generate(seed)
+        }
     }
 
     /// Applies the changes. Returns them as a command for this seed alone needs them.
@@ -111,7 +115,7 @@ impl Explorer {
 
         let accepting = Input { file: input.file.clone().accepting(&self.edits.overrides), ..input.clone() };
         let (scenario, overrides) = self.edits.apply_to(&accepting)?;
-        apache::check(&scenario, &input.file).map_err(|error| error.message)?;
+        apache::check(&scenario, &self.addons, &input.file).map_err(|error| error.message)?;
 
         let mut edits = self.edits.clone();
         if !scenario.override_warnings.is_empty() && self.edits.apply_to(&input).is_err() {
@@ -129,18 +133,17 @@ impl Explorer {
     }
 
     pub fn parse(&self, seed: u64, text: String) -> Result<ScenarioFile, String> {
-        scenario::parse_generated_on(&self.path(seed), text, self.kafka.as_ref())
-            .map_err(|error| error.to_string())
+        self.addons.parse_generated(&self.path(seed), text).map_err(|error| error.to_string())
     }
 
     /// Returns true if a run cannot be repeated by its name. The last steps of a scenario depend on its run, and a name
     /// stands for those of the unchanged scenario on the core.
     pub fn needs_files(&self) -> bool {
-        self.kafka.is_some() || !self.edits.is_empty()
+        self.addons.nodes.is_some() || !self.edits.is_empty()
     }
 
     pub fn name(&self, seed: u64) -> String {
-        if self.kafka.is_some() { kafka::name(seed) } else { explore::name(seed) }
+        if self.addons.nodes.is_some() { kafka::name(seed) } else { explore::name(seed) }
     }
 
     pub fn path(&self, seed: u64) -> PathBuf {

@@ -106,7 +106,10 @@ fn forecast(args: &ExploreArgs, explorer: &Explorer) -> Forecast {
     }
 
     let seed = seeds.at_in_shard(shard, 0);
-    Forecast::default().runs_like(&explorer.generate(seed).scenario, seed, planned).with_seconds(MEAN_SECONDS)
+    Forecast::default()
+        .on(&explorer.addons)
+        .runs_like(&explorer.generate(seed).scenario, seed, planned)
+        .with_seconds(MEAN_SECONDS)
 }
 
 fn run_all(args: &ExploreArgs, explorer: &Explorer) -> Result<(Totals, SweepInfo), String> {
@@ -163,7 +166,7 @@ fn publish(args: &ExploreArgs, explorer: &Explorer, totals: &Totals, info: Sweep
 
     if verbosity == Verbosity::Verbose {
         // Outages on Apache Kafka have no causes.
-        let outages = if explorer.kafka.is_none() { totals.outages() } else { String::new() };
+        let outages = if explorer.addons.nodes.is_none() { totals.outages() } else { String::new() };
         args.print(&(outages + &totals.statistics(info.planned, info.wall_seconds)));
     }
     let index = args.html.as_deref().map(|dir| exploration.overview().save(dir)).transpose()?;
@@ -211,8 +214,7 @@ fn shrink_finding(
         document: serde_json::from_str(&found.text).expect("a generated scenario is valid JSON"),
         seed,
         reproduce: explorer.reproduce(seed),
-        program_host: None,
-        kafka: explorer.kafka.clone(),
+        addons: explorer.addons.clone(),
     };
 
     let path = explorer.dir.join(explorer.name(seed) + "-shrunk.json");

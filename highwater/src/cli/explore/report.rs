@@ -9,7 +9,7 @@ use search::sweep::failures::SeedList;
 use search::sweep::info::SweepInfo;
 use search::sweep::words::MAX_SEED_RANGES;
 use serde_json::{Map, Value, json};
-use sim::runner::{self, RunError, RunOptions};
+use sim::runner::{self, RunError, Setup};
 
 use super::{ExploreArgs, Explorer, Totals};
 use crate::cli::overview::{self, Group, Overview};
@@ -149,7 +149,8 @@ pub(super) fn write_page(
     let scenario =
         explorer.parse(seed, found.text.clone())?.variant(None).map_err(|error| error.to_string())?;
 
-    let options = RunOptions { film: true, reproduce: explorer.reproduce(seed), ..RunOptions::of_seed(seed) };
+    let options =
+        Setup { reproduce: explorer.reproduce(seed), ..Setup::new(seed, &explorer.addons).filmed() };
     let run_error = |error: RunError| format!("error: seed {seed}: {error}");
     let mut outcome = match runner::run(&scenario, &options) {
         Err(RunError::Crash(_)) => return Ok(None),

@@ -9,7 +9,6 @@ use search::explore::findings::{self, Findings, Run};
 use search::explore::size::LARGE;
 use search::sweep::pool::StopReason;
 use search::sweep::words;
-use sim::runner::environment::apache::scope_note;
 
 use super::Explorer;
 
@@ -113,7 +112,7 @@ impl Totals {
 
     /// Returns what the verdict does not cover.
     pub fn scope(&self, explorer: &Explorer, ended: StopReason) -> Vec<String> {
-        let mut lines = Vec::from_iter(scope_note(explorer.kafka.as_ref(), &[]));
+        let mut lines = Vec::from_iter(explorer.addons.scope_note(&[]));
         if self.kafka_errors > 0 {
             lines.push(format!("Kafka logged {}", counted(self.kafka_errors, "error")));
         }

@@ -66,7 +66,7 @@ pub(super) struct Estimate {
 }
 
 impl Estimate {
-    pub fn of(scenario: &Scenario, is_recorded: bool) -> Estimate {
+    pub fn of(scenario: &Scenario, is_recorded: bool, is_on_kafka: bool) -> Estimate {
         let mut estimate = Estimate::default();
         let mut idlers: f64 = scenario.clients.iter().map(|client| f64::from(client.instances)).sum();
         for cluster in scenario.clusters() {
@@ -89,7 +89,7 @@ impl Estimate {
         if is_recorded {
             estimate.recording = RECORDED_FRAME * frames;
         }
-        if scenario.distribution().is_some() {
+        if is_on_kafka {
             estimate.jvms = JVM * scenario.all_nodes().count() as f64 + JVM_FRAME * frames;
         }
         estimate

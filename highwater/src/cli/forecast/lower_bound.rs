@@ -44,12 +44,8 @@ const HARMLESS_SETTINGS: [&str; 8] = [
     "unclean.leader.election.enable",
 ];
 
-/// Returns the bytes that a run needs in this process.
+/// Returns the bytes that a run on Highwater's nodes needs in this process.
 pub(super) fn in_process(scenario: &Scenario) -> f64 {
-    if scenario.distribution().is_some() {
-        return 0.0;
-    }
-
     // The two need not peak at the same time.
     let partitions: f64 = scenario.clusters().map(|cluster| partition_bytes(scenario, cluster)).sum();
     partitions.max(log_bytes(scenario))
@@ -58,7 +54,7 @@ pub(super) fn in_process(scenario: &Scenario) -> f64 {
 /// Returns the bytes that the nodes of Apache Kafka need in their own processes.
 pub(super) fn in_jvms(scenario: &Scenario) -> f64 {
     let running = scenario.all_nodes().filter(|node| !node.starts_later);
-    if scenario.distribution().is_some() { JVM_BYTES * running.count() as f64 } else { 0.0 }
+    JVM_BYTES * running.count() as f64
 }
 
 fn partition_bytes(scenario: &Scenario, cluster: &Cluster) -> f64 {

@@ -13,6 +13,7 @@ mod tests;
 use account::plain::{byte_size, counted, sanitize, thousands};
 use scenario::Scenario;
 use search::sweep::plan::Plan;
+use sim::runner::Addons;
 
 use super::out;
 use estimate::{Cost, Estimate, PROCESS_BYTES};
@@ -28,6 +29,8 @@ const NEGLIGIBLE_BYTES: f64 = PROCESS_BYTES;
 pub(super) struct Forecast {
     series: Vec<Series>,
     is_recorded: bool,
+    /// Whether the runs that are added next have Apache Kafka's nodes.
+    is_on_kafka: bool,
 }
 
 /// Runs of one scenario.
@@ -53,7 +56,7 @@ struct Admission {
 impl Forecast {
     /// `is_recorded` says that the runs keep all their frames, for a film, a trace or a capture.
     pub fn new(is_recorded: bool) -> Forecast {
-        Forecast { series: Vec::new(), is_recorded }
+        Forecast { is_recorded, ..Forecast::default() }
     }
 
     pub fn of_plan(plan: &Plan) -> Forecast {
@@ -63,9 +66,14 @@ impl Forecast {
 
         let (seed, _) = plan.seed_and_case(0);
         let runs = plan.len() / plan.cases.len() as u64;
-        plan.cases
-            .iter()
-            .fold(Forecast::default(), |forecast, case| forecast.runs(&case.scenario, seed, runs))
+        plan.cases.iter().fold(Forecast::default(), |forecast, case| {
+            forecast.on(&case.addons).runs(&case.scenario, seed, runs)
+        })
+    }
+
+    /// Makes the runs that are added from now on use the nodes of `addons`.
+    pub fn on(self, addons: &Addons) -> Forecast {
+        Forecast { is_on_kafka: addons.distribution().is_some(), ..self }
     }
 
     /// Adds runs of a scenario, of which the first has `seed`.
@@ -96,9 +104,9 @@ impl Forecast {
             name: scenario.name.clone() + &variant,
             runs,
             bounded_runs,
-            estimate: Estimate::of(scenario, self.is_recorded),
-            min_bytes_in_process: lower_bound::in_process(scenario),
-            min_bytes_in_jvms: lower_bound::in_jvms(scenario),
+            estimate: Estimate::of(scenario, self.is_recorded, self.is_on_kafka),
+            min_bytes_in_process: if self.is_on_kafka { 0.0 } else { lower_bound::in_process(scenario) },
+            min_bytes_in_jvms: if self.is_on_kafka { lower_bound::in_jvms(scenario) } else { 0.0 },
             has_programs: scenario.programs().next().is_some(),
         });
         self

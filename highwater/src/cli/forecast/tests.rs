@@ -37,7 +37,7 @@ fn estimates_are_near_the_measurements() {
         ("soak", None, 27.0, 59.0),
     ] {
         let scenario = built_in(name, variant);
-        let cost = Estimate::of(&scenario, false).total();
+        let cost = Estimate::of(&scenario, false, false).total();
         let bytes = mib * 1_048_576.0;
         assert!((0.33..3.0).contains(&(cost.seconds / seconds)), "{name}: {cost:?}");
         assert!((0.5..2.0).contains(&((PROCESS_BYTES + cost.bytes) / bytes)), "{name}: {cost:?}");

@@ -97,7 +97,7 @@ impl Changes {
     /// Returns the options with which `highwater run` gets `scenario`, each with a leading space.
     pub fn arguments(&self, scenario: &Scenario) -> String {
         let options = self.edits.arguments(scenario);
-        format!("{options}{}{}", self.loss_flag(), scenario.allow_flag())
+        format!("{options}{}{}", self.loss_flag(), scenario.allow_flag(self.programs.allow_programs))
     }
 }
 

@@ -8,7 +8,7 @@ use apache::installation::{InstallationError, installed_version};
 use apache::release::{LOG_LEVELS, Release, Source};
 use scenario::text::quote_path;
 use scenario::{Implementation, ScenarioFile};
-use world::ObservedNodes;
+use sim::runner::addons::NodeAddon;
 use world::program::node::Distribution;
 
 use crate::cli::apache::load;
@@ -61,22 +61,22 @@ impl KafkaArgs {
         input.require_kafka(self).map_err(invalid)?;
 
         let nodes = self.nodes_with(&input.file, &input.overrides(overrides));
-        input.file.observed_nodes = nodes.map_err(|(_, error)| invalid(error))?;
+        input.addons.nodes = nodes.map_err(|(_, error)| invalid(error))?;
         Ok(input)
     }
 
     /// Loads the release for a command that writes its own scenarios, in which no step names another.
-    pub fn only_release(&self) -> Result<Option<ObservedNodes>, String> {
+    pub fn only_release(&self) -> Result<Option<Arc<dyn NodeAddon>>, String> {
         if !self.later_kafka_home.is_empty() {
             return Err("error: this command runs only one release\n  = help: leave out --later-kafka-home"
                 .to_owned());
         }
         let release = self.source().map(|source| self.release(&source)).transpose();
-        Ok(release.map_err(|(_, error)| error)?.map(|release| release.nodes()))
+        Ok(release.map_err(|(_, error)| error)?.map(|release| apache::nodes::addon(release.nodes())))
     }
 
     /// Loads all releases that a file needs. Returns `None` if the nodes are Highwater's.
-    pub fn nodes(&self, file: &ScenarioFile) -> Result<Option<ObservedNodes>, (u8, String)> {
+    pub fn nodes(&self, file: &ScenarioFile) -> Result<Option<Arc<dyn NodeAddon>>, (u8, String)> {
         self.nodes_with(file, &[])
     }
 
@@ -85,7 +85,7 @@ impl KafkaArgs {
         &self,
         file: &ScenarioFile,
         overrides: &[String],
-    ) -> Result<Option<ObservedNodes>, (u8, String)> {
+    ) -> Result<Option<Arc<dyn NodeAddon>>, (u8, String)> {
         let Some(source) = self.source() else { return Ok(None) };
         let first = self.release(&source)?;
 
@@ -104,7 +104,7 @@ impl KafkaArgs {
         for source in later.map_err(|error| (USAGE, format!("error: {error}")))? {
             nodes.later_distributions.push(Arc::new(self.release(&source)?));
         }
-        Ok(Some(nodes))
+        Ok(Some(apache::nodes::addon(nodes)))
     }
 
     fn release(&self, source: &Source) -> Result<Release, (u8, String)> {

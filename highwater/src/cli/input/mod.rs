@@ -13,6 +13,7 @@ use scenario::format::saved_failure;
 use scenario::{Implementation, LoadError, Scenario, ScenarioFile, text};
 use search::sweep::failure_id::FailureId;
 use service_test::saved_failure::SavedFailure;
+use sim::runner::Addons;
 use user_files::InputKind;
 
 pub use self::file_kind::{FileKind, has_cluster_extension};
@@ -31,6 +32,8 @@ pub struct Input {
     /// The scenario before the changes of a record.
     pub file: ScenarioFile,
     pub stored: Stored,
+    /// What the user's options allow its runs to use.
+    pub addons: Addons,
 }
 
 /// What a file says about an earlier run of its scenario.
@@ -54,11 +57,11 @@ impl Input {
             let (path, text) =
                 source::by_name(&argument.to_string_lossy()).ok_or_else(|| unknown(argument))?;
             let file = scenario::parse_for(Path::new(&path), text, implementation).map_err(load_error)?;
-            return Input::of_scenario(argument, programs.grant(file));
+            return Ok(Input::of_scenario(argument, file)?.with_permission(programs, None));
         }
 
         let error = match scenario::load_bytes(argument, bytes.clone(), implementation) {
-            Ok(file) => return Input::of_scenario(argument, programs.grant(file)),
+            Ok(file) => return Ok(Input::of_scenario(argument, file)?.with_permission(programs, None)),
             Err(error) => load_error(error),
         };
 
@@ -79,7 +82,12 @@ impl Input {
         if super::sweep_inputs::is_cluster_file(argument) {
             let file = scenario::load_cluster_file(argument, Implementation::Core);
             let file = file.map_err(|error| load_error(error).message)?;
-            return Ok(Input { argument: argument.to_owned(), file, stored: Stored::Nothing });
+            return Ok(Input {
+                argument: argument.to_owned(),
+                file,
+                stored: Stored::Nothing,
+                addons: Addons::default(),
+            });
         }
 
         let input = Input::load(argument, Implementation::Core, Permission::default())
@@ -102,7 +110,13 @@ impl Input {
         } else {
             session_seed(&file).map_or(Stored::Nothing, |seed| Stored::Session { seed })
         };
-        Ok(Input { argument: argument.to_owned(), file, stored })
+        Ok(Input { argument: argument.to_owned(), file, stored, addons: Addons::default() })
+    }
+
+    /// Lets the programs run in `dir` or else in the folder of the file, if the user has allowed them.
+    fn with_permission(self, programs: Permission, dir: Option<PathBuf>) -> Input {
+        let addons = programs.addons(&self.file, &dir.unwrap_or_else(|| self.file.dir()));
+        Input { file: addons.with_secrets(self.file), addons, ..self }
     }
 
     /// The programs of a record run in the recorded folder or, if that is gone, beside the recorded path.
@@ -128,11 +142,10 @@ impl Input {
         }
         let file = file.accepting(&record.overrides);
 
-        let file = match record.dir.as_deref().map(Path::new).filter(|dir| dir.is_dir()) {
-            Some(dir) => programs.grant_in(file, dir),
-            None => programs.grant(file),
-        };
-        Ok(Input { argument: argument.to_owned(), file, stored: Stored::Record(Box::new(record)) })
+        let dir = record.dir.as_deref().map(PathBuf::from).filter(|dir| dir.is_dir());
+        let stored = Stored::Record(Box::new(record));
+        let input = Input { argument: argument.to_owned(), file, stored, addons: Addons::default() };
+        Ok(input.with_permission(programs, dir))
     }
 
     pub fn record(&self) -> Option<&Record> {

@@ -107,7 +107,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let file = &input.file;
     super::programs::refuse("matrix", file)?;
     let (edited, _) = args.edits.apply_to(&input)?;
-    apache::check(&edited, file).map_err(|error| error.message)?;
+    apache::check(&edited, &input.addons, file).map_err(|error| error.message)?;
     let producer = producer(&edited, file)?;
     warn_of_overrides(&edited);
     note_unchecked_invariants("matrix", &edited);
@@ -137,7 +137,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
             edits.apply_to(&input).map(|(scenario, _)| Scenario { invariants: Vec::new(), ..scenario })
         };
         cases.extend(
-            plan::cases(&variants, &edits.overrides, &[], &arguments, apply)
+            plan::cases(&input.addons, &variants, &edits.overrides, &[], &arguments, apply)
                 .map_err(|error| format!("{error}{MISSING_KEYS_HELP}"))?,
         );
         cells.push(Cell::new(settings));
@@ -152,7 +152,7 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
         seeds: args.seeds.or_default(),
         cases,
         shard: (1, 1),
-        fingerprint: file.fingerprint(&[]),
+        fingerprint: file.fingerprint(&[], input.addons.observed_nodes()),
         skipped: Vec::new(),
     };
     Ok((plan, cells, producer))

@@ -11,7 +11,6 @@ use search::sweep::pool;
 
 use super::Request;
 use super::args::PlanArgs;
-use crate::cli::input::Input;
 use crate::cli::pages::{self, Page, PageRun};
 use crate::write::{self, Output, RESULTS_FOLDER, Readers};
 
@@ -59,11 +58,11 @@ fn save(request: &Request<'_>, report: &CaseReport, example: &mut CounterExample
 
     let tried = &example.harm.example.tried;
     let case = &request.sweep.cases[tried.summary.case];
-    let input = request.files[tried.summary.case].input;
     let folder = folder.unwrap_or(Path::new(RESULTS_FOLDER));
-    let path = write_scenario(folder, &name(request.sweep, tried), input, case, &example.text)?;
+    let path = write_scenario(folder, &name(request.sweep, tried), case, &example.text)?;
 
-    let options = format!("{}{}", report.search.source.scenario.allow_flag(), request.kafka_arguments);
+    let options =
+        format!("{}{}", case.addons.allow_flag(&report.search.source.scenario), request.kafka_arguments);
     let command = format!("highwater run {} --seed {}{options}", quote_path(&path), tried.summary.seed);
     example.reproduce.get_or_insert(command);
     example.file = Some(path.display().to_string());
@@ -92,31 +91,29 @@ fn explain(
     // The findings go to CI reports, which must hide all that the sweep's own runs hide.
     scenario.secrets = request.sweep.cases[index].scenario.secrets.clone();
 
+    let addons = &request.sweep.cases[index].addons;
     let Some(dir) = request.html else {
-        example.report = pages::explain(&scenario, seed, reproduce).or(example.report.take());
+        example.report = pages::explain(&scenario, addons, seed, reproduce).or(example.report.take());
         return Ok(None);
     };
-    let run = PageRun { scenario: &scenario, text: &file.text, set: &[], seed, case: index, reproduce };
+    let run =
+        PageRun { scenario: &scenario, addons, text: &file.text, set: &[], seed, case: index, reproduce };
     let page = run.write(dir.join(format!("{}.html", file.name)))?;
     example.page = page.file.as_ref().ok().map(|path| path.display().to_string());
     example.report.clone_from(&page.report);
     Ok(Some(page))
 }
 
-/// Writes a counter-example so that its programs start where those of its `input` do. Returns its path.
-fn write_scenario(
-    folder: &Path,
-    name: &str,
-    input: &Input,
-    case: &Case,
-    text: &str,
-) -> Result<PathBuf, String> {
+/// Writes a counter-example so that its programs start where those of its `case` do. Returns its path.
+fn write_scenario(folder: &Path, name: &str, case: &Case, text: &str) -> Result<PathBuf, String> {
     write::directory(folder, Readers::Usual)?;
     let path = folder.join(format!("{name}.json"));
 
     // Files of values and schemas are already in the text.
     let mut text = text.to_owned();
-    if let Some(host) = input.file.program_host.as_ref().filter(|_| !case.scenario.allow_flag().is_empty()) {
+    if let Some(host) =
+        case.addons.host.as_ref().filter(|_| !case.addons.allow_flag(&case.scenario).is_empty())
+    {
         let mut document = serde_json::from_str(&text).expect("a counter-example is valid JSON");
         search::shrink::relocate(&mut document, host, &path);
         text = search::shrink::write::text(&document);

@@ -180,9 +180,11 @@ impl<'a> Search<'a> {
             // Even a merge runs the scenario, to prepare its counter-examples.
             let refuse =
                 |error| vec![CaseError { case: index, message: format!("error: {}", RunError::from(error)) }];
-            case.scenario.check_programs_allowed().map_err(refuse)?;
+            case.addons.check_allowed(&case.scenario).map_err(refuse)?;
         }
-        if has_own_clients && sweep.cases.iter().any(|case| !Checkpoint::can_continue(&case.scenario)) {
+        if has_own_clients
+            && sweep.cases.iter().any(|case| !Checkpoint::can_continue(&case.scenario, &case.addons))
+        {
             out::eprintln(
                 "note: with programs or Apache Kafka, each plan is a whole run, and a few runs prepare the search\n  \
                  = help: one fault takes dozens of runs, and two take thousands; --faults and --budget limit them",
@@ -193,7 +195,7 @@ impl<'a> Search<'a> {
         let stored = against.map(|path| earlier::read(request, path)).transpose().map_err(refuse)?;
         let searches = Searches::new(sweep, request.options.clone())?;
         let forecast = searches.of_first_seed.iter().fold(Forecast::default(), |forecast, search| {
-            forecast.runs_like(search.sample(), search.seed, u64::MAX)
+            forecast.on(&search.addons).runs_like(search.sample(), search.seed, u64::MAX)
         });
         let jobs = forecast.admit(request.seeds.threads(), Some(FORECAST_BUDGET_SECONDS)).map_err(refuse)?;
 

@@ -48,7 +48,14 @@ impl<'a> Searches<'a> {
     }
 
     fn prepare(&self, seed: u64, case: usize) -> Result<Arc<PlanSearch>, SearchError> {
-        PlanSearch::new(&self.sweep.cases[case].scenario, case, seed, &self.options).map(Arc::new)
+        PlanSearch::new(
+            &self.sweep.cases[case].scenario,
+            &self.sweep.cases[case].addons,
+            case,
+            seed,
+            &self.options,
+        )
+        .map(Arc::new)
     }
 
     /// Returns the questions of all cases, before any plan has been tried.

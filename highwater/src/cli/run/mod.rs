@@ -23,7 +23,7 @@ use search::Effort;
 use search::sweep::failure_id::FailureId;
 use sim::runner::experiment::Experiment;
 use sim::runner::handle::Handle;
-use sim::runner::{self, Outcome, RunError, RunOptions};
+use sim::runner::{self, Filming, Outcome, Recorders, RunError, Setup};
 
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
@@ -72,20 +72,26 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     let handle = Arc::new(Handle::default());
     let mut output = RunOutput::new(args.reports.json, args.reports.verbosity.level());
     if args.live.live {
-        let mut report = live::run(args, scenario, *seed, run.reproduce.clone(), &handle)?;
+        let mut report = live::run(args, scenario, &run.input.addons, *seed, run.reproduce.clone(), &handle)?;
         report.file = Some(run.input.file.path.display().to_string());
         report.unproved = report.has_symptom().then_some(Unproved::RealNodes);
         return Ok(publish_report(args, &run.input.file.path, &output, &report, None));
     }
 
-    let original = args.what_if.run_original(&mut run.scenario, run.seed, &handle, args.reports.json)?;
+    let original = args.what_if.run_original(
+        &mut run.scenario,
+        &run.input.addons,
+        run.seed,
+        &handle,
+        args.reports.json,
+    )?;
     let PreparedRun { input, scenario, overrides, seed, .. } = &run;
     let file = &input.file;
 
     let experiment = original.as_ref().and_then(|original| original.experiment.clone());
-    let mut options = run_options(args, &run, experiment, &handle);
-    output.extend_options(scenario, &mut options);
-    let mut outcome = simulate(args, &run, &options, &handle)?;
+    let mut setup = setup_of(args, &run, experiment, &handle);
+    output.extend_setup(scenario, &mut setup);
+    let mut outcome = simulate(args, &run, &setup, &handle)?;
     outcome.report.file = Some(file.path.display().to_string());
     run.repetition.judge(input, scenario, &args.kafka.arguments(), &mut outcome);
     if args.is_replay {
@@ -101,7 +107,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
         output.print_opening(&outcome.report);
     }
     let answer = output.during_experiments(&handle, &mut outcome, |outcome| {
-        investigate(args, &run, &options, &output, outcome)
+        investigate(args, &run, &setup, &output, outcome)
     })?;
 
     let report = &mut outcome.report;
@@ -109,7 +115,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
     match (input.saved_failure(), retrial) {
         (_, Some(retrial)) => report.warnings.push(retrial.note.clone()),
         (Some(failure), None) if *seed == failure.seed && may_retry => {
-            match saved_failure::retry(failure, file, scenario, report, &handle)? {
+            match saved_failure::retry(failure, input, scenario, report, &handle)? {
                 Some(Retrial { is_interrupted: true, .. }) => return Err(Abort::Interrupted),
                 Some(retrial @ Retrial { timing: Some(_), .. }) => {
                     return run_in_timing(args, Some(&retrial));
@@ -136,7 +142,7 @@ fn run_in_timing(args: &RunArgs, retrial: Option<&Retrial>) -> Result<u8, Abort>
 fn simulate(
     args: &RunArgs,
     run: &PreparedRun,
-    options: &RunOptions,
+    setup: &Setup,
     handle: &Arc<Handle>,
 ) -> Result<Outcome, Abort> {
     if let Some(dir) = &args.keep_disks {
@@ -146,35 +152,39 @@ fn simulate(
     }
 
     let simulated = wait::for_run(handle, args.reports.json, || {
-        let mut outcome = runner::run(&run.scenario, options)?;
+        let mut outcome = runner::run(&run.scenario, setup)?;
         if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
-            check_determinism(&run.scenario, options, &mut outcome)?;
+            check_determinism(&run.scenario, setup, &mut outcome)?;
         }
         Ok(outcome)
     });
     Ok(simulated.map_err(|error: RunError| format!("error: {error}"))?)
 }
 
-fn run_options(
+fn setup_of(
     args: &RunArgs,
     run: &PreparedRun,
     experiment: Option<Experiment>,
     handle: &Arc<Handle>,
-) -> RunOptions {
-    RunOptions {
-        seed: run.seed,
-        experiment,
-        keep_disks: args.keep_disks.clone(),
+) -> Setup {
+    let film = if args.pcap.is_some() {
+        Filming::WithBytes
+    } else if args.film.is_some() || args.html.is_some() || args.svg.is_some() {
+        Filming::Whole
+    } else {
+        Filming::Off
+    };
+    let recorders = Recorders {
         trace: args.trace.is_some() || args.check_determinism,
-        film: args.film.is_some() || args.html.is_some() || args.svg.is_some(),
-        frame_bytes: args.pcap.is_some(),
-        reproduce: run.reproduce.clone(),
-        handle: Some(handle.clone()),
+        film,
         history: args.edn.is_some(),
-        output: args.output.is_some(),
-        node_logs: args.kafka_logs.is_some(),
-        ..RunOptions::default()
-    }
+        output: args.output.is_some() || args.kafka_logs.is_some(),
+        disks: args.keep_disks.clone(),
+        ..Recorders::default()
+    };
+
+    let setup = Setup::new(run.seed, &run.input.addons).stoppable(handle);
+    Setup { reproduce: run.reproduce.clone(), recorders, experiment, ..setup }
 }
 
 /// Prints the report, writes the CI output, and returns the exit code.
@@ -195,20 +205,20 @@ fn publish_report(
 fn investigate(
     args: &RunArgs,
     run: &PreparedRun,
-    options: &RunOptions,
+    setup: &Setup,
     output: &RunOutput,
     outcome: &mut Outcome,
 ) -> Result<Option<Answer>, String> {
     let scenario = &run.scenario;
     let message = |error: RunError| format!("error: {error}");
     match effort(args, run) {
-        Some(effort) => search::investigate(scenario, options, outcome, effort).map_err(message)?,
+        Some(effort) => search::investigate(scenario, setup, outcome, effort).map_err(message)?,
         // The file of --output has the stacks of stalled programs. Without them, the verdict still stands.
-        None if args.output.is_some() => _ = search::stacks::add_to_stalls(scenario, options, outcome),
+        None if args.output.is_some() => _ = search::stacks::add_to_stalls(scenario, setup, outcome),
         None => {}
     }
 
-    args.stacks.add(scenario, options, outcome)?;
+    args.stacks.add(scenario, setup, outcome)?;
     Ok(output.answer(scenario, outcome))
 }
 
@@ -229,13 +239,9 @@ fn effort(args: &RunArgs, run: &PreparedRun) -> Option<Effort> {
 }
 
 /// Runs the seed again, and changes the verdict if the two runs differ.
-fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outcome) -> Result<(), RunError> {
-    let again = RunOptions {
-        trace: true,
-        handle: options.handle.clone(),
-        experiment: options.experiment.clone(),
-        ..RunOptions::of_seed(options.seed)
-    };
+fn check_determinism(scenario: &Scenario, setup: &Setup, first: &mut Outcome) -> Result<(), RunError> {
+    let mut again = Setup { experiment: setup.experiment.clone(), ..setup.for_rerun() };
+    again.recorders.trace = true;
     let second = runner::run(scenario, &again)?;
     if second.report.verdict == Verdict::Interrupted {
         first.report.overrule(Verdict::Interrupted, String::new());
@@ -266,13 +272,13 @@ fn record_of(args: &RunArgs, run: &PreparedRun, outcome: &Outcome) -> record::Re
     record::Record {
         build: record::build(),
         path: run.input.record().map_or_else(|| files::portable_name(&args.scenario), |it| it.path.clone()),
-        dir: run.scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
+        dir: run.input.addons.host.as_ref().map(|host| host.working_dir.display().to_string()),
         text: run.input.file.text.to_string(),
         variant: run.scenario.variant.clone(),
         overrides: run.overrides.clone(),
         overrides_of_format_1: None,
         seed: outcome.report.seed,
-        kafka: run.scenario.observed_nodes.as_ref().and_then(record::RecordedKafka::of),
+        kafka: run.input.addons.observed_nodes().and_then(record::RecordedKafka::of),
         trail: outcome.trail.clone(),
         verdict: Some(outcome.report.verdict.name().to_owned()),
         finding: FailureId::all_of(outcome).into_iter().next(),

@@ -49,7 +49,7 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     }
 
     let variant = input.variant(args.changes.edits.variant.as_deref());
-    let (mut scenario, mut overrides) =
+    let (scenario, mut overrides) =
         changes.apply(&input.file, variant, &input.overrides(&changes.edits.overrides))?;
     let seed = timing.map(|timing| timing.seed).or(args.seed.given).or(input.seed());
     args.what_if.check_seed(seed)?;
@@ -62,7 +62,10 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
 
     check_output_paths(args)?;
     if let Ok(drawn) = scenario.drawn(seed) {
-        drawn.check_programs_allowed().map_err(|refusal| format!("error: {}", RunError::from(refusal)))?;
+        input
+            .addons
+            .check_allowed(&drawn)
+            .map_err(|refusal| format!("error: {}", RunError::from(refusal)))?;
         args.stacks.check(&drawn)?;
     }
     if args.live.live {
@@ -70,22 +73,19 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
     }
 
     if !args.live.live {
-        input.file.observed_nodes = args.kafka.nodes_with(&input.file, &overrides)?;
-        scenario.observed_nodes.clone_from(&input.file.observed_nodes);
+        input.addons.nodes = args.kafka.nodes_with(&input.file, &overrides)?;
     }
     if let Ok(drawn) = scenario.drawn(seed) {
-        apache::check(&drawn, &input.file)?;
+        apache::check(&drawn, &input.addons, &input.file)?;
     }
-    let changed =
-        changed.map(|changed| Scenario { observed_nodes: scenario.observed_nodes.clone(), ..changed });
     if let Some(changed) = &changed {
-        apache::check(changed, &input.file)?;
+        apache::check(changed, &input.addons, &input.file)?;
     }
     if !args.live.live && timing.is_none() {
-        forecast(args, &scenario, changed.as_ref(), seed).admit_serial()?;
+        forecast(args, &input, &scenario, changed.as_ref(), seed).admit_serial()?;
     }
 
-    let is_on_core = !args.live.live && scenario.distribution().is_none();
+    let is_on_core = !args.live.live && input.addons.distribution().is_none();
     if is_on_core && timing.is_none() && input.saved_failure().is_some_and(SavedFailure::was_on_kafka) {
         out::eprintln("note: this failure was found on Apache Kafka, and may need --kafka to repeat.");
     }
@@ -101,10 +101,20 @@ pub(super) fn prepare(args: &RunArgs, timing: Option<&Timing>) -> Result<Prepare
 }
 
 /// `changed` is the scenario of a what-if, which runs after the original one.
-fn forecast(args: &RunArgs, scenario: &Scenario, changed: Option<&Scenario>, seed: u64) -> Forecast {
+fn forecast(
+    args: &RunArgs,
+    input: &Input,
+    scenario: &Scenario,
+    changed: Option<&Scenario>,
+    seed: u64,
+) -> Forecast {
     let recordings = [&args.film, &args.html, &args.svg, &args.pcap, &args.trace];
     let is_recorded = args.check_determinism || recordings.iter().any(|path| path.is_some());
-    let forecast = Forecast::new(is_recorded).runs(scenario, seed, 1 + u64::from(args.check_determinism));
+    let forecast = Forecast::new(is_recorded).on(&input.addons).runs(
+        scenario,
+        seed,
+        1 + u64::from(args.check_determinism),
+    );
     match changed {
         Some(changed) => forecast.runs(changed, seed, 1),
         None => forecast,

@@ -134,7 +134,11 @@ fn run(args: &TestArgs, mut test: Test) -> Result<u8, String> {
 /// The gate joins the named faults into a few long runs, which cost about as much as one run for each fault.
 fn forecast(test: &Test) -> Forecast {
     let runs = if test.is_gate { test.setup.named_kinds().len() as u64 } else { test.plan.len() };
-    Forecast::default().runs_like(&test.plan.cases[0].scenario, test.plan.seeds.first(), runs)
+    Forecast::default().on(&test.plan.cases[0].addons).runs_like(
+        &test.plan.cases[0].scenario,
+        test.plan.seeds.first(),
+        runs,
+    )
 }
 
 /// The team's files belong to the options file. If that was not read, they are those of another test.

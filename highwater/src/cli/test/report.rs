@@ -73,7 +73,12 @@ fn write_pages(dir: &Path, summary: &Summary<'_>, executor: &Executor) -> Result
         plan.cases[0].scenario = Arc::new(Scenario { name: summary.setup.options.name.clone(), ..scenario });
         let mut totals = SweepTotals::default();
         totals.add(&plan, &RunSummary::failed(0, seed, account::Verdict::Violation, String::new()));
-        let input = Input { argument: file.path.clone(), file, stored: Stored::Nothing };
+        let input = Input {
+            argument: file.path.clone(),
+            file,
+            stored: Stored::Nothing,
+            addons: executor.addons().clone(),
+        };
         pages.extend(pages::write(dir, 1, (&[input], &Changes::default()), &plan, &totals)?);
     }
     Ok(pages)

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use mio::{Events, Poll, Token};
 use os::pty::Pty;
-use sim::observer::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
+use programs::observer::program_health::{MAX_OUTPUT_BYTES, MAX_OUTPUT_LINES};
 use world::program::LineBuffer;
 use world::{ProcId, SimEventKind};
 

@@ -105,7 +105,7 @@ impl ReturnedOffsets {
     }
 
     /// Returns the violations in the groups whose commits are all known.
-    pub(crate) fn violations(&self, clock: &Clock, is_known: impl Fn(&str) -> bool) -> Vec<Violation> {
+    pub fn violations(&self, clock: &Clock, is_known: impl Fn(&str) -> bool) -> Vec<Violation> {
         let proven = self.regressions.iter().filter(|it| it.is_from_coordinator && is_known(&it.group));
         proven.map(|regression| regression.describe(clock)).collect()
     }

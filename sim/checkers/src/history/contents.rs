@@ -117,7 +117,7 @@ impl History {
     }
 
     /// Frees what [`saw`](Self::saw) has kept.
-    pub(crate) fn forget_contents(&mut self) {
+    pub fn forget_contents(&mut self) {
         self.partitions.iter_mut().for_each(|partition| partition.contents.clear());
     }
 

@@ -7,7 +7,7 @@ use world::{ProcId, SimTime};
 
 /// Consecutive records that were acknowledged to one writer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub struct Entry {
     pub writer: ProcId,
     pub acks: i16,
     pub offsets: Range<i64>,
@@ -24,6 +24,10 @@ impl Entry {
 
     pub fn len(&self) -> u64 {
         self.offsets.end.abs_diff(self.offsets.start)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
     }
 
     /// Returns the records within `range`, if there are any.

@@ -27,9 +27,9 @@ use world::{ProcId, SimTime};
 use crate::Detail;
 use crate::evidence::Exemption;
 use crate::history::{Message, PartitionIndex};
-pub(crate) use contents::Absence;
-pub use contents::ProgramWrites;
-pub(crate) use entries::{Entries, Entry};
+pub use contents::{Absence, ProgramWrites};
+pub(crate) use entries::Entries;
+pub use entries::Entry;
 use lost_records::LostRecords;
 pub use offsets::Offsets;
 use readers::Readers;
@@ -69,7 +69,7 @@ pub struct Ack {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub enum State {
     Present,
     Removed(Removal),
     Lost,
@@ -116,7 +116,7 @@ pub(crate) struct KnownLeader {
 
 /// Records that a leader has removed on purpose, and that may come back with another leader.
 #[derive(Clone, Debug)]
-pub(crate) struct Removed {
+pub struct Removed {
     pub entry: Entry,
     pub epoch: TopicEpoch,
     pub removal: Removal,
@@ -234,7 +234,7 @@ impl Book {
     }
 }
 
-pub(crate) fn add(balance: &mut Balance, count: u64, state: State) {
+pub fn add(balance: &mut Balance, count: u64, state: State) {
     match state {
         _ if count == 0 => {}
         State::Present => balance.present += count,

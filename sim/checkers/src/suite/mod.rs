@@ -8,13 +8,12 @@ mod clients;
 mod describe;
 mod exemptions;
 mod faults;
-#[cfg(test)]
-mod fixtures;
 mod ledger;
 mod mirror;
 mod nodes;
 mod queries;
 mod retries;
+mod testing;
 mod unnamed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,6 +74,12 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Returns a finding whose `count` occurrences name no message.
+    pub fn new(violation: Violation, exemption: Option<Exemption>, at: SimTime, count: u64) -> Finding {
+        let (exemption_kind, evidence) = exemption.map(|it| (it.kind, it.evidence)).unzip();
+        Finding { violation, exemption_kind, evidence, at, count, named: Vec::new() }
+    }
+
     /// Returns the message and the time of each occurrence, or `None` unless all of them are known.
     pub fn messages(&self) -> Option<&[(Message, SimTime)]> {
         (self.named.len() as u64 == self.count).then_some(self.named.as_slice())
@@ -226,7 +231,7 @@ impl Checkers {
             covered: false,
             findings: Vec::new(),
             polled_generation: None,
-            skipped: scenario.skipped_checkers(),
+            skipped: &[],
             unchecked: false,
         }
     }
@@ -251,6 +256,11 @@ impl Checkers {
     /// Declares that the nodes are real ones. Exemptions then rely on what clients and the metadata show.
     pub fn set_real_nodes(&mut self) {
         self.real_nodes.get_or_insert_default();
+    }
+
+    /// Drops the violations of checkers that cannot judge the nodes of this run.
+    pub fn skip(&mut self, checkers: &'static [Checker]) {
+        self.skipped = checkers;
     }
 
     /// Disables all checks. Intended only for benchmarks.

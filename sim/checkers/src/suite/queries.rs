@@ -20,12 +20,12 @@ const REAL_OUTPUT_DELAY: Nanos = Nanos::from_millis(100);
 
 impl Checkers {
     /// Returns by how much a printed line may be observed later than a request that followed it.
-    pub(crate) fn output_delay(&self) -> Nanos {
+    pub fn output_delay(&self) -> Nanos {
         if self.real_nodes.is_some() && !self.is_recording() { REAL_OUTPUT_DELAY } else { Nanos::ZERO }
     }
 
     /// Returns the progress of the final read in a partition, or `None` if there is no such partition.
-    pub(crate) fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
+    pub fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
         let unread =
             || self.partitions_of(&partition.topic).contains(&partition.partition).then_some(NOT_READ);
         self.final_read_progress(&partition.topic, partition.partition).or_else(unread)
@@ -49,7 +49,7 @@ impl Checkers {
         polled.chain(read.map(|(at, _)| at.partition)).collect()
     }
 
-    pub(crate) fn may_compact(&self, topic: &str) -> bool {
+    pub fn may_compact(&self, topic: &str) -> bool {
         if self.is_recording() {
             let is_cleaned = |index| self.was_cleaned(&TopicPartition::new(topic, index), 0);
             return self.partitions_of(topic).into_iter().any(is_cleaned);
@@ -59,22 +59,22 @@ impl Checkers {
     }
 
     /// Returns true if the files of a partition were read, and compaction had passed an offset by then.
-    pub(crate) fn was_cleaned(&self, partition: &TopicPartition, offset: i64) -> bool {
+    pub fn was_cleaned(&self, partition: &TopicPartition, offset: i64) -> bool {
         self.read_log(partition).is_some_and(|log| offset < log.cleaned)
     }
 
     /// Returns the offsets that were written while the clients were observed.
-    pub(crate) fn observed_offsets(&self, partition: &TopicPartition) -> Range<i64> {
+    pub fn observed_offsets(&self, partition: &TopicPartition) -> Range<i64> {
         self.read_log(partition).map_or(0..i64::MAX, |log| log.observed.clone())
     }
 
     /// Returns true if one of Highwater's own clients may write to a topic.
-    pub(crate) fn has_simulated_writer(&self, topic: &str) -> bool {
+    pub fn has_simulated_writer(&self, topic: &str) -> bool {
         self.has_named_messages(topic) || self.settings.has_hostile_client
     }
 
     /// Returns true if a later leader is known to have lacked a record.
-    pub(crate) fn was_dropped(&self, record: &Acknowledgement) -> bool {
+    pub fn was_dropped(&self, record: &Acknowledgement) -> bool {
         if let Some(log) = self.read_log(&record.partition) {
             return log.has_dropped(record);
         }
@@ -85,12 +85,12 @@ impl Checkers {
     }
 
     /// Returns why the cluster may have lost the committed record that was at an offset at the time `since`.
-    pub(crate) fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption> {
+    pub fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption> {
         self.view_of(partition).committed_record_lost(offset, since)
     }
 
     /// Returns why a record that was `sent` at that time may no longer be at its offset.
-    pub(crate) fn loss_of_write(
+    pub fn loss_of_write(
         &self,
         partition: &TopicPartition,
         offset: i64,
@@ -101,16 +101,12 @@ impl Checkers {
     }
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice.
-    pub(crate) fn forgotten_producer(
-        &self,
-        partition: &TopicPartition,
-        producer_id: i64,
-    ) -> Option<Exemption> {
+    pub fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption> {
         self.view_of(partition).forgotten_producer(producer_id)
     }
 
     /// Returns why a batch without names may be in a log twice or out of order. `sent` spans its attempts.
-    pub(crate) fn misplaced_retry(
+    pub fn misplaced_retry(
         &self,
         partition: &TopicPartition,
         writer: &str,

@@ -98,7 +98,7 @@ impl Checkers {
     }
 
     /// Frees the records that only [`witnessed_violations`](Self::witnessed_violations) reads.
-    pub(crate) fn forget_contents(&mut self) {
+    pub fn forget_contents(&mut self) {
         self.history.forget_contents();
         self.transactions.forget_fetches();
     }
@@ -115,9 +115,7 @@ impl Checkers {
     }
 
     /// Returns the lost writes that are no findings yet, each with the process and the records that it concerns.
-    pub(crate) fn awaiting_advice(
-        &self,
-    ) -> impl Iterator<Item = (Violation, Option<Exemption>, &Arc<str>, &Entry)> {
+    pub fn awaiting_advice(&self) -> impl Iterator<Item = (Violation, Option<Exemption>, &Arc<str>, &Entry)> {
         let losses = self.ledger.lost_records.iter().filter(|(_, loss)| self.ledger.awaits_advice(loss));
         losses.map(|(at, loss)| {
             let process = &self.ledger.writers[&loss.entry.writer].process;
@@ -126,7 +124,7 @@ impl Checkers {
     }
 
     /// Judges what responses have stated about offsets, after [`settle`](Self::settle).
-    pub(crate) fn witnessed_violations(&self) -> impl Iterator<Item = (Violation, Option<Exemption>)> {
+    pub fn witnessed_violations(&self) -> impl Iterator<Item = (Violation, Option<Exemption>)> {
         let reused = self.history.conflicts.iter().map(|conflict| self.reused_offset(conflict));
         let aborted = self.transactions.aborted_fetches(|record, witness| self.is_missing(record, witness));
         let aborted = aborted.map(|(record, witness)| self.aborted_fetch(record, witness));

@@ -109,7 +109,7 @@ pub struct Outcome {
 }
 
 /// Exempts the wrong end of a transaction. `began` is the start of an earlier one, whose EndTxn got no response.
-pub(crate) fn ended_by_late_request(began: &str) -> Exemption {
+pub fn ended_by_late_request(began: &str) -> Exemption {
     ExemptionKind::SharedTransactionEpoch.because(format!(
         "An EndTxn request for the transaction that began at {began} got no response. The record's transaction has the same epoch, so that request can end it."
     ))

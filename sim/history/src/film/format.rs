@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use broker_core::event::ConfigResource;
 pub use checkers::handling::{Action, DependencyFault};
-pub use checkers::program::Mistake;
+pub use checkers::mistake::Mistake;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use account::{Tone, VerbKind};
 use checkers::Violation;
-use checkers::program::{Operations, Outcome, SendOperation};
 use client::{ClientEvent, SubmittedMessage};
 use scenario::{BROKER_PORT, ClusterId};
 use wire::sans_io::ConnId;
@@ -15,6 +14,7 @@ use world::{CapturedFrame, ProcId, ProgramEvent, SimEvent, SimEventKind, SimTime
 
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
 use crate::messages::{MessageHistory, batch_acked};
+use crate::operations::{Operations, Outcome, SendOperation};
 use crate::outage::Outages;
 use crate::run::RunHistory;
 

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use wire::sorted::SortedMap;
 use world::net::is_localhost;
+use world::program::ProgramHost;
 
 use super::names::RESERVED;
 use super::program::Program;
@@ -53,8 +54,8 @@ impl Scenario {
     }
 
     /// Returns a program's `env` with the variables of those that it needs. `env` wins, and then the first in `needs`.
-    pub fn variables_of(&self, program: &Program) -> SortedMap<String, String> {
-        let mut variables = self.own_variables_of(program);
+    pub fn variables_of(&self, program: &Program, host: Option<&ProgramHost>) -> SortedMap<String, String> {
+        let mut variables = program.own_variables(host);
         for (name, value) in self.needed_by(program).flat_map(|(_, needed)| &needed.exports) {
             variables.entry(name.clone()).or_insert(value.clone());
         }

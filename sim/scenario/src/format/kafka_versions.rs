@@ -3,16 +3,17 @@
 //! A file names only versions. The caller supplies the releases, so a file alone neither fetches nor executes anything.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-
-use world::ObservedNodes;
-use world::program::node::Distribution;
 
 use super::names::{Names, only_nodes};
+use crate::Verb;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::schema::{Field, Schema, opt};
 use crate::syntax::tree::{Kind, Tree};
-use crate::{Scenario, Verb};
+
+/// The core takes this setting for nodes too, and Kafka only for topics.
+pub const SMALL_SEGMENTS: &str = "internal.segment.bytes";
+/// Earlier releases lack [`SMALL_SEGMENTS`], and allow such sizes in a topic's `segment.bytes`.
+pub const SMALL_SEGMENTS_SINCE: (u32, u32) = (4, 1);
 
 pub(crate) const STEP_KEY: Field = opt(
     "kafka",
@@ -77,16 +78,5 @@ fn find_in_steps<'t>(tree: &'t Tree, found: &mut Vec<&'t Tree>) {
     found.extend(tree.field(STEP_KEY.name));
     for inner in ["repeat", "steps"].into_iter().filter_map(|key| tree.field(key)) {
         find_in_steps(inner, found);
-    }
-}
-
-impl Scenario {
-    /// Returns all releases of Apache Kafka that the caller has supplied.
-    pub fn distributions(&self) -> impl Iterator<Item = &Arc<dyn Distribution>> {
-        self.observed_nodes.iter().flat_map(ObservedNodes::distributions)
-    }
-
-    pub fn distribution_named(&self, version: &str) -> Option<&Arc<dyn Distribution>> {
-        self.distributions().find(|distribution| distribution.version() == version)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 pub use client::workload::Commit;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::program::{Program, ProgramHost};
+use super::program::Program;
 use crate::mutants::Mutant;
 use crate::{Attack, ClusterId, ClusterLink, Duration, DurationRange, Finally, Step, Swarm};
 
@@ -64,10 +64,6 @@ pub struct Scenario {
     pub drawn: Vec<(String, String)>,
     /// The passwords that its programs may be given or print. They include those of other variants.
     pub secrets: crate::secrets::Secrets,
-    /// The permission to run programs. Without it, a scenario that has any is refused.
-    pub program_host: Option<Arc<ProgramHost>>,
-    /// Set if the nodes are seen only from outside, as those of Apache Kafka are.
-    pub observed_nodes: Option<world::ObservedNodes>,
     /// The code of the clients of the kind `function`, by name. Only the library API supplies any.
     pub functions: SortedMap<String, world::program::function::Function>,
 }

@@ -2,7 +2,7 @@
 
 use wire::security::HIDDEN;
 use wire::sorted::SortedMap;
-pub use world::program::ProgramHost;
+use world::program::ProgramHost;
 
 pub use super::delivery::{
     Counts, Delivery, Expected, ExpectedField, Guarantee, IdSource, IdSourceError, InputFilter, Route, Sink,
@@ -73,6 +73,16 @@ impl Program {
         self.delivery.as_ref().is_some_and(|delivery| delivery.commands().next().is_some())
     }
 
+    /// Returns `env`, with the user's values in place of [`OWN_VALUE`].
+    pub fn own_variables(&self, host: Option<&ProgramHost>) -> SortedMap<String, String> {
+        let host = host.filter(|_| !self.is_function());
+        let fill_in = |(name, value): (&String, &String)| {
+            let own = host.and_then(|host| host.value_of(name));
+            (name.clone(), own.map_or_else(|| value.clone(), |own| value.replace(OWN_VALUE, &own)))
+        };
+        self.env.iter().map(fill_in).collect()
+    }
+
     /// Returns the command with its directory and the names of its variables, in a shell's syntax and without secrets.
     pub fn command_line(&self, secrets: &Secrets) -> String {
         if let Some(builtin) = &self.builtin {
@@ -125,16 +135,6 @@ impl ProgramsNotAllowed {
 }
 
 impl Scenario {
-    /// Returns the release of Apache Kafka that the nodes run, unless they are Highwater's.
-    pub fn distribution(&self) -> Option<&std::sync::Arc<dyn world::program::node::Distribution>> {
-        self.observed_nodes.as_ref()?.distribution.as_ref()
-    }
-
-    /// Returns the checkers that cannot judge this scenario's nodes.
-    pub fn skipped_checkers(&self) -> &'static [crate::Checker] {
-        if self.observed_nodes.is_some() { &crate::Checker::NEED_INNER_STATE } else { &[] }
-    }
-
     /// Returns the clients that are programs or functions, in file order.
     pub fn programs(&self) -> impl Iterator<Item = (&Client, &Program)> {
         self.clients.iter().filter_map(|client| Some((client, client.program()?)))
@@ -144,31 +144,22 @@ impl Scenario {
         self.programs().filter(|(_, program)| !program.is_function() || program.has_result_commands())
     }
 
-    /// Returns a program's `env`, with the user's values in place of [`OWN_VALUE`].
-    pub fn own_variables_of(&self, program: &Program) -> SortedMap<String, String> {
-        let host = self.program_host.as_ref().filter(|_| !program.is_function());
-        let fill_in = |(name, value): (&String, &String)| {
-            let own = host.and_then(|host| host.value_of(name));
-            (name.clone(), own.map_or_else(|| value.clone(), |own| value.replace(OWN_VALUE, &own)))
-        };
-        program.env.iter().map(fill_in).collect()
-    }
-
     /// Returns the variables that have [`OWN_VALUE`], each with the user's value if there is one.
-    pub(crate) fn supplied_variables(&self) -> SortedMap<String, Option<String>> {
+    pub(crate) fn supplied_variables(
+        &self,
+        value_of: impl Fn(&str) -> Option<String>,
+    ) -> SortedMap<String, Option<String>> {
         let variables = self
             .programs()
             .filter(|(_, program)| !program.is_function())
             .flat_map(|(_, program)| &program.env);
         let names = variables.filter(|(_, value)| value.contains(OWN_VALUE)).map(|(name, _)| name);
-        names
-            .map(|name| (name.clone(), self.program_host.as_ref().and_then(|host| host.value_of(name))))
-            .collect()
+        names.map(|name| (name.clone(), value_of(name))).collect()
     }
 
     /// Fails if the scenario has programs that the user has not allowed to run, functions without code, or variables
-    /// without a value.
-    pub fn check_programs_allowed(&self) -> Result<(), ProgramsNotAllowed> {
+    /// without a value. `host` is the permission.
+    pub fn check_programs_allowed(&self, host: Option<&ProgramHost>) -> Result<(), ProgramsNotAllowed> {
         let mut functions = self.programs().filter(|(_, program)| program.is_function());
         if let Some((client, _)) = functions.find(|(client, _)| !self.functions.contains_key(&client.name)) {
             return Err(ProgramsNotAllowed::MissingFunction(client.name.clone()));
@@ -184,20 +175,24 @@ impl Scenario {
             account::plain::sanitize_line(&line).into_owned()
         };
         let commands: Vec<String> = self.executables().map(line).collect();
-        if !commands.is_empty() && self.program_host.is_none() {
+        if !commands.is_empty() && host.is_none() {
             return Err(ProgramsNotAllowed::Commands(commands));
         }
 
-        let missing = self.supplied_variables().into_iter().filter(|(_, value)| value.is_none());
+        let missing = self
+            .supplied_variables(|name| host?.value_of(name))
+            .into_iter()
+            .filter(|(_, value)| value.is_none());
         let missing: Vec<String> =
             missing.map(|(name, _)| account::plain::sanitize_line(&name).into_owned()).collect();
         if missing.is_empty() { Ok(()) } else { Err(ProgramsNotAllowed::MissingVariables(missing)) }
     }
 
     /// Returns the flag that a command line needs to run this scenario, with a leading space, or an empty string.
-    pub fn allow_flag(&self) -> &'static str {
+    /// `is_allowed` says whether the present command may run programs.
+    pub fn allow_flag(&self, is_allowed: bool) -> &'static str {
         // A swarm can draw a program that the scenario itself lacks.
-        let may_draw_one = self.swarm.is_some() && self.program_host.is_some();
+        let may_draw_one = self.swarm.is_some() && is_allowed;
         if may_draw_one || self.executables().next().is_some() { " --allow-programs" } else { "" }
     }
 }

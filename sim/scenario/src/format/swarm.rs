@@ -128,16 +128,13 @@ impl Scenario {
             Timing::Checked,
             self.cluster.implementation,
         )?;
-        let (program_host, functions) = (self.program_host.clone(), self.functions.clone());
         Ok(Scenario {
             about: swarm.about.clone().or(scenario.about),
             drawn,
             override_warnings: self.override_warnings.clone(),
             is_generated: self.is_generated,
             secrets: self.secrets.clone(),
-            program_host,
-            observed_nodes: self.observed_nodes.clone(),
-            functions,
+            functions: self.functions.clone(),
             source: self.source.clone(),
             ..scenario
         })

@@ -92,12 +92,7 @@ impl Scenario {
         build: impl FnOnce(&dyn Rebuild) -> Result<Scenario, String>,
     ) -> Result<Scenario, String> {
         let source = self.source.0.as_deref().ok_or("error: this scenario has no file to change")?;
-        Ok(Scenario {
-            program_host: self.program_host.clone(),
-            observed_nodes: self.observed_nodes.clone(),
-            functions: self.functions.clone(),
-            ..build(source)?
-        })
+        Ok(Scenario { functions: self.functions.clone(), ..build(source)? })
     }
 
     /// Returns the JSON into which the pointer of a further change would lead, or `None` if `changes` do not fit it.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use account::ledger::Unchecked;
 use account::{OutageReport, Problem, ProblemKind, RunReport, Verdict};
 use checkers::ExemptionKind;
-use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions};
+use sim::runner::{self, Addons, Outcome, RunError, RunFailure, Setup};
 use wire::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -54,18 +54,19 @@ pub struct ExploreError {
 
 /// Generates a seed's scenario and runs it, including the liveness phase.
 pub fn run(seed: u64) -> Result<Run, ExploreError> {
-    run_generated(generate(seed), seed, reproduce(seed))
+    run_generated(generate(seed), &Addons::default(), seed, reproduce(seed))
 }
 
 /// Runs a generated scenario, including the liveness phase. `reproduce` is the command that repeats this.
 pub fn run_generated(
     mut generated: GeneratedScenario,
+    addons: &Addons,
     seed: u64,
     reproduce: String,
 ) -> Result<Run, ExploreError> {
     let written = ExecutedSteps::default();
     let liveness = Arc::new(Mutex::new(LivenessPhase::new(&generated, written.clone())));
-    let options = RunOptions { reproduce, script: Some(liveness.clone()), ..RunOptions::of_seed(seed) };
+    let options = Setup { reproduce, script: Some(liveness.clone()), ..Setup::new(seed, addons) };
     let (mut exempt_findings, mut waived_expectations) = (SortedSet::new(), SortedSet::new());
     let (mut partitions_per_broker, mut long_outages, mut unexplained_outages) = (0, 0, Vec::new());
     let (summary, cause) = match runner::run(&generated.scenario, &options) {
@@ -80,7 +81,7 @@ pub fn run_generated(
             let long = outcome.report.outages.iter().filter(|outage| outage.seconds() > LONG_OUTAGE_SECONDS);
             long_outages = long.clone().count() as u64;
             // No outage on Apache Kafka has causes.
-            let has_causes = generated.scenario.observed_nodes.is_none();
+            let has_causes = addons.nodes.is_none();
             unexplained_outages
                 .extend(long.filter(|outage| has_causes && !outage.is_explained()).map(describe_unexplained));
             let tried = CandidateRun::from(outcome);

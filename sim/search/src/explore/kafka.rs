@@ -4,9 +4,9 @@
 //! a virtual second costs about a real one.
 
 use broker_core::config::{NODE_KEYS, Release, TOPIC_KEYS};
+use scenario::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE};
 use serde_json::Value;
-use sim::runner::environment::apache::{SMALL_SEGMENTS, SMALL_SEGMENTS_SINCE};
-use world::ObservedNodes;
+use sim::runner::Addons;
 
 use super::commands::TRANSACTION_VERSION;
 use super::generator::ScenarioGenerator;
@@ -27,13 +27,13 @@ pub fn name(seed: u64) -> String {
 }
 
 /// Generates a seed's scenario. It depends only on the seed and the release.
-pub fn generate(seed: u64, nodes: &ObservedNodes) -> GeneratedScenario {
-    let mut generated = first_valid(seed, |seed| try_generate(seed, nodes));
+pub fn generate(seed: u64, addons: &Addons) -> GeneratedScenario {
+    let mut generated = first_valid(seed, |seed| try_generate(seed, addons));
     generated.scenario.name = name(seed);
     generated
 }
 
-fn try_generate(seed: u64, nodes: &ObservedNodes) -> Option<GeneratedScenario> {
+fn try_generate(seed: u64, addons: &Addons) -> Option<GeneratedScenario> {
     let mut generator = ScenarioGenerator::new(seed);
     if generator.brokers.len() > MAX_BROKERS || generator.controllers.len() > MAX_CONTROLLERS {
         return None;
@@ -41,7 +41,7 @@ fn try_generate(seed: u64, nodes: &ObservedNodes) -> Option<GeneratedScenario> {
     generator.size = Size::default();
     generator.idle_period = false;
     generator.allows_hostile_clients = false;
-    if let Some(release) = &nodes.distribution {
+    if let Some(release) = addons.distribution() {
         generator.unavailable = unavailable(release.version(), |name| release.has_setting(name));
     }
 
@@ -50,12 +50,12 @@ fn try_generate(seed: u64, nodes: &ObservedNodes) -> Option<GeneratedScenario> {
     for name in ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"] {
         config.entry(name).or_insert(INTERNAL_PARTITIONS.into());
     }
-    let version = nodes.distribution.as_ref().and_then(|release| Release::parse_number(release.version()));
+    let version = addons.distribution().and_then(|release| Release::parse_number(release.version()));
     if version.is_some_and(|version| version < CONSUMER_PROTOCOL_SINCE) {
         use_classic_groups(&mut document["clients"]);
     }
 
-    let (document, scenario) = prune_invalid::prune_on(document, Some(nodes))?;
+    let (document, scenario) = prune_invalid::prune_on(document, addons)?;
     Some(GeneratedScenario { document, scenario, idle_period: false })
 }
 
@@ -87,8 +87,8 @@ fn use_classic_groups(clients: &mut Value) {
 mod tests {
     use std::sync::Arc;
 
-    use sim::runner::environment::apache::ApacheNodes;
     use sim::runner::environment::capabilities;
+    use world::ObservedNodes;
 
     use super::*;
 
@@ -116,11 +116,12 @@ mod tests {
         // Without a release nothing is pruned, so this tests the generator itself.
         let new_observer = Arc::new(|| -> Box<dyn world::ClusterObserver> { unreachable!("nothing runs") });
         let nodes = ObservedNodes { distribution: None, later_distributions: Vec::new(), new_observer };
+        let addons = Addons { nodes: Some(apache::nodes::addon(nodes)), ..Addons::default() };
 
         let mut with_chaos = 0;
         for seed in 1..=60 {
-            let scenario = generate(seed, &nodes).scenario;
-            assert_eq!(capabilities::check(&scenario, &ApacheNodes), Ok(()), "seed {seed}");
+            let scenario = generate(seed, &addons).scenario;
+            assert_eq!(capabilities::check(&scenario, &apache::nodes::SUPPORT), Ok(()), "seed {seed}");
             assert!(scenario.cluster.nodes.len() <= MAX_BROKERS + MAX_CONTROLLERS, "seed {seed}");
             with_chaos += usize::from(scenario.steps.iter().any(|step| step.verb.word() == "chaos"));
         }

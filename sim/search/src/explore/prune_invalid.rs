@@ -6,8 +6,7 @@
 use scenario::tree::{self, Kind, Tree};
 use scenario::{LoadError, Scenario};
 use serde_json::Value;
-use sim::runner::environment::apache;
-use world::ObservedNodes;
+use sim::runner::Addons;
 
 use crate::shrink::write;
 
@@ -16,15 +15,15 @@ const MAX_REMOVALS: usize = 200;
 
 /// Returns the pruned document and its scenario; `None` if it cannot be made valid.
 pub(crate) fn prune(document: Value) -> Option<(Value, Scenario)> {
-    prune_on(document, None)
+    prune_on(document, &Addons::default())
 }
 
-/// Like [`prune`], and also removes what a release of Apache Kafka does not support.
-pub(crate) fn prune_on(mut document: Value, kafka: Option<&ObservedNodes>) -> Option<(Value, Scenario)> {
+/// Like [`prune`], and also removes what the nodes of `addons` do not support.
+pub(crate) fn prune_on(mut document: Value, addons: &Addons) -> Option<(Value, Scenario)> {
     for _ in 0..MAX_REMOVALS {
         let text = write::text(&document);
-        let file = scenario::parse_generated_on("drawn.json".as_ref(), text.clone(), kafka);
-        match file.and_then(|file| apache::checked_scenario(&file)) {
+        let file = addons.parse_generated("drawn.json".as_ref(), text.clone());
+        match file.and_then(|file| addons.checked_scenario(&file)) {
             Ok(scenario) => return Some((document, scenario)),
             Err(LoadError::Invalid { diagnostic, .. }) => {
                 let root = tree::parse(&text).expect("the text was serialized from a JSON value");

@@ -1,7 +1,7 @@
 //! Adds loss, availability and latency to the summary of a sweep's run.
 
 use account::Verdict;
-use sim::runner::RunOptions;
+use sim::runner::Recorders;
 
 use crate::sweep::plan::{Plan, SeedError};
 use crate::sweep::summary::RunSummary;
@@ -40,8 +40,7 @@ pub fn measure(
     number: u64,
     producer: &str,
 ) -> Result<(RunSummary, Option<Measurement>), MeasureError> {
-    let (summary, outcome) =
-        plan.run_with(number, |seed| RunOptions { history: true, ..RunOptions::of_seed(seed) })?;
+    let (summary, outcome) = plan.run_with(number, Recorders { history: true, ..Recorders::default() })?;
     // Losses are known only after the final read. A run with a violation gets that far; other failures end it
     // earlier.
     let Some(outcome) = outcome.filter(|_| matches!(summary.verdict, Verdict::Pass | Verdict::Violation))

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use scenario::{Duration, Scenario, Step};
 use serde_json::Value;
 use sim::runner::environment::view::SimView;
-use sim::runner::{self, Checkpoint, Outcome, RunError, RunOptions};
+use sim::runner::{self, Checkpoint, Outcome, RunError, Setup};
 
 use super::base::Base;
 use super::branch::Branch;
@@ -19,20 +19,19 @@ use super::timing::SECOND;
 pub struct Executor {
     pub base: Base,
     pub clones: bool,
-    options: RunOptions,
+    setup: Setup,
     /// By their JSON. All plans together have a few hundred different steps.
     parsed: Mutex<BTreeMap<String, Step>>,
 }
 
 impl Executor {
-    pub fn new(base: Base, seed: u64, search: &SearchOptions) -> Executor {
-        let options = RunOptions { milestones: true, expects_intercepts: true, ..RunOptions::of_seed(seed) };
-        let clones = search.clones && Checkpoint::can_continue(&base.scenario);
-        Executor { base, clones, options, parsed: Mutex::default() }
+    pub fn new(base: Base, setup: Setup, search: &SearchOptions) -> Executor {
+        let clones = search.clones && Checkpoint::can_continue(&base.scenario, &setup.addons);
+        Executor { base, clones, setup, parsed: Mutex::default() }
     }
 
     pub fn seed(&self) -> u64 {
-        self.options.seed
+        self.setup.seed
     }
 
     /// Returns the state after the steps of a branch, or `None` if the run ends in them.
@@ -66,7 +65,7 @@ impl Executor {
 
         Ok(match &branch.shared {
             Some((checkpoint, _)) => checkpoint.run_to_end(&steps),
-            None => runner::run(&Scenario { steps, ..scenario.clone() }, &RunOptions::of_seed(self.seed())),
+            None => runner::run(&Scenario { steps, ..scenario.clone() }, &self.setup),
         })
     }
 
@@ -76,7 +75,7 @@ impl Executor {
         let reached = match &branch.shared {
             Some((checkpoint, _)) if steps.is_empty() => Some(checkpoint.clone()),
             Some((checkpoint, _)) => checkpoint.extended(&steps),
-            None => Checkpoint::after(&self.base.scenario, &self.options, &steps),
+            None => Checkpoint::after(&self.base.scenario, &self.setup, &steps),
         };
 
         if let Some(checkpoint) = reached.as_ref().filter(|_| self.clones) {

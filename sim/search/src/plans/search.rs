@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use scenario::fault::{Action, FaultKind, GeneratedStep};
 use scenario::{Cluster, Scenario};
 use serde_json::{Value, json};
-use sim::runner::Outcome;
+use sim::runner::{Addons, Outcome, Setup};
 
 use super::aim::Aim;
 use super::base::list;
@@ -28,6 +28,7 @@ pub struct PlanSearch {
     pub options: SearchOptions,
     pub seed: u64,
     pub case: usize,
+    pub addons: Addons,
     pub(super) reduction: Reduction,
     pub(super) sample: Arc<Tree>,
     core: OnceLock<Result<Arc<Tree>, SearchError>>,
@@ -48,17 +49,20 @@ impl PlanSearch {
     /// Runs the scenario without faults, to find its traffic. `case` is the index that the results get.
     pub fn new(
         scenario: &Scenario,
+        addons: &Addons,
         case: usize,
         seed: u64,
         options: &SearchOptions,
     ) -> Result<PlanSearch, SearchError> {
-        let source = Source::of(scenario, seed, options)?;
+        let setup = Setup::new(seed, addons);
+        let source = Source::of(scenario, &setup, options)?;
         let reduction = Reduction::of(&source, seed, options);
         let sample = reduction.at(Scale::Sample, options)?;
         let search = PlanSearch {
-            sample: Arc::new(Tree::new(sample, Scale::Sample, seed, options)?),
+            sample: Arc::new(Tree::new(sample, Scale::Sample, setup, options)?),
             source,
             options: options.clone(),
+            addons: addons.clone(),
             seed,
             case,
             reduction,
@@ -80,7 +84,7 @@ impl PlanSearch {
             if parts.0.document == self.sample.base().document {
                 return Ok(self.sample.clone());
             }
-            Tree::new(parts, scale, self.seed, &self.options).map(Arc::new)
+            Tree::new(parts, scale, Setup::new(self.seed, &self.addons), &self.options).map(Arc::new)
         };
         match scale {
             Scale::Core if self.reduction.has_core => self.core.get_or_init(build).clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use scenario::{InvariantKind, Scenario, Topic};
 use serde_json::{Value, json};
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 
 use super::base::{list, load, remove};
 use super::error::SearchError;
@@ -31,11 +31,11 @@ pub struct Source {
 }
 
 impl Source {
-    pub fn of(original: &Scenario, seed: u64, options: &SearchOptions) -> Result<Source, SearchError> {
+    pub fn of(original: &Scenario, setup: &Setup, options: &SearchOptions) -> Result<Source, SearchError> {
         if !original.other_clusters.is_empty() {
             return Err(SearchError::SeveralClusters);
         }
-        let mut scenario = runner::drawn(original, &RunOptions::of_seed(seed))?;
+        let mut scenario = runner::drawn(original, setup)?;
         let drawn =
             Vec::from_iter(scenario.drawn.iter().map(|(pointer, value)| format!("{pointer}={value}")));
         let document = match drawn[..] {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use scenario::Duration;
 use scenario::fault::{Action, FaultKind};
 use sim::observer::milestones::Milestone;
+use sim::runner::Setup;
 use sim::runner::environment::view::SimView;
 
 use super::aim::Aim;
@@ -50,11 +51,11 @@ impl Tree {
     pub fn new(
         (base, probes): (Base, Probes),
         scale: Scale,
-        seed: u64,
+        setup: Setup,
         options: &SearchOptions,
     ) -> Result<Tree, SearchError> {
         let subjects = Subjects::of(&base.scenario, probes);
-        let executor = Executor::new(base, seed, options);
+        let executor = Executor::new(base, setup, options);
         let Baseline { root, state, mut traffic, recovery, broken, idle } =
             Baseline::of(&executor, &subjects, !options.is_audit())?;
 

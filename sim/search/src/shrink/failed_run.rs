@@ -4,9 +4,9 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use account::{RunReport, Verdict};
-use scenario::program::ProgramHost;
 use serde_json::{Value, json};
 use sim::runner::steps::chaos;
+use world::program::ProgramHost;
 
 use super::goal::Goal;
 use super::reduce::{self, Limits, Progress, Shrunk, Target};
@@ -51,14 +51,14 @@ impl FailedRun<'_> {
     /// Prepares a shrunk scenario for being saved as `path`, and runs it once more as it would run from there.
     pub fn file_for(&self, path: &Path, mut document: Value, goal: &Goal) -> Result<ShrunkFile, String> {
         let mut target = self.target.clone();
-        if let Some(host) = &mut target.program_host {
+        if let Some(host) = &mut target.addons.host {
             *host = relocate(&mut document, host, path);
         }
 
         let verified =
             reduce::attempt(&document, &target, None).ok().filter(|run| goal.is_reproduced_by(run));
         let Some(run) = verified else {
-            let reason = match target.functions.is_empty() && target.invariants.is_empty() {
+            let reason = match target.functions.is_empty() && target.addons.invariants.is_empty() {
                 true => "this is a bug in Highwater",
                 false => "check that your code keeps no state between runs",
             };
@@ -156,7 +156,7 @@ fn without_cover(origin: &FailedRun, document: Value, goal: &Goal) -> Option<(Va
 /// Adds the scenario's origin to its `about` text.
 fn with_origin(document: Value, origin: &FailedRun, shows: &str) -> Value {
     let mut with_origin = serde_json::Map::new();
-    let release = origin.target.kafka.as_ref().and_then(|nodes| nodes.distribution.as_ref());
+    let release = origin.target.addons.distribution();
     let nodes = release.map_or(String::new(), |release| format!(" on Apache Kafka {}", release.version()));
     let about =
         format!("Shrunk from {} with seed {}{nodes}. Shows {shows}.", origin.name, origin.target.seed);
@@ -177,7 +177,7 @@ fn with_origin(document: Value, origin: &FailedRun, shows: &str) -> Value {
 /// Returns the host for the saved file.
 pub fn relocate(document: &mut Value, host: &ProgramHost, path: &Path) -> Arc<ProgramHost> {
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let mut new_host = ProgramHost::new(&host.supervisor.executable, folder.unwrap_or(Path::new(".")));
+    let mut new_host = ProgramHost::new(host.launcher.clone(), folder.unwrap_or(Path::new(".")));
     new_host.given.clone_from(&host.given);
 
     let clients = document.get_mut("clients").and_then(Value::as_object_mut).into_iter().flatten();

@@ -1,15 +1,12 @@
 //! The reduction loop, which tries ever smaller scenarios.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use account::{RunReport, Verdict};
 use rayon::prelude::*;
-use scenario::program::ProgramHost;
 use scenario::{Duration, LoadError, Scenario, VerbKind};
 use serde_json::{Value, json};
-use sim::runner::environment::apache;
-use sim::runner::{self, CustomInvariant, RunError, RunOptions};
+use sim::runner::{self, Addons, RunError, Setup};
 use wire::sorted::SortedMap;
 use world::program::function::Function;
 use xxhash_rust::xxh3::xxh3_64;
@@ -24,19 +21,15 @@ use crate::sweep::pool::interrupted;
 #[derive(Clone, Debug)]
 pub struct Target {
     pub seed: u64,
-    pub program_host: Option<Arc<ProgramHost>>,
-    /// Set if the nodes are Apache Kafka's.
-    pub kafka: Option<world::ObservedNodes>,
+    pub addons: Addons,
     /// The code of the clients of the kind `function`, by their names.
     pub functions: SortedMap<String, Function>,
-    /// The invariants that closures check.
-    pub invariants: Vec<CustomInvariant>,
 }
 
 impl Target {
     /// Returns the target for a scenario without programs.
     pub fn of_seed(seed: u64) -> Target {
-        Target { seed, program_host: None, kafka: None, functions: SortedMap::new(), invariants: Vec::new() }
+        Target { seed, addons: Addons::default(), functions: SortedMap::new() }
     }
 }
 
@@ -97,17 +90,13 @@ pub fn attempt(
     if let Some(limit) = limit {
         scenario.lower_limit(limit);
     }
-    let options = RunOptions { invariants: target.invariants.clone(), ..RunOptions::of_seed(target.seed) };
-    let outcome = runner::run(&scenario, &options)?;
+    let outcome = runner::run(&scenario, &Setup::new(target.seed, &target.addons))?;
     Ok(outcome.into())
 }
 
 fn parse(document: &Value, target: &Target) -> Result<Scenario, LoadError> {
-    let mut file =
-        scenario::parse_generated_on("shrunk.json".as_ref(), document.to_string(), target.kafka.as_ref())?;
-    file.program_host.clone_from(&target.program_host);
-
-    let mut scenario = apache::checked_scenario(&file)?;
+    let file = target.addons.parse_generated("shrunk.json".as_ref(), document.to_string())?;
+    let mut scenario = target.addons.checked_scenario(&file)?;
     scenario.functions.clone_from(&target.functions);
     Ok(scenario)
 }

@@ -71,7 +71,7 @@ pub(super) fn search_of_document(
     inquiry: &Inquiry<'_>,
 ) -> Option<PlanSearch> {
     let scenario = load(&inquiry.search.source.scenario, document).ok()?;
-    PlanSearch::new(&scenario, inquiry.search.case, seed, options).ok()
+    PlanSearch::new(&scenario, &inquiry.search.addons, inquiry.search.case, seed, options).ok()
 }
 
 /// Returns an example of the gravest harm, and one for each further question that the finding breaks.

@@ -8,7 +8,7 @@ use account::Verdict;
 use scenario::text::{quote_argument, quote_path};
 use scenario::{Scenario, ScenarioFile};
 use serde_json::{Map, Value};
-use sim::runner::{self, Outcome, RunError, RunOptions};
+use sim::runner::{self, Addons, Outcome, Recorders, RunError, Setup};
 
 use super::failure_id::FailureId;
 use super::failures::FailureKind;
@@ -66,6 +66,7 @@ pub struct Case {
     /// `None` in a sweep of one scenario.
     pub member: Option<Member>,
     pub scenario: Arc<Scenario>,
+    pub addons: Addons,
     pub variant: Option<String>,
     /// The values that the matrix sets, by setting or JSON pointer. A secret one is replaced by its position, as in `[hidden] 2`.
     pub matrix: Map<String, Value>,
@@ -195,6 +196,7 @@ pub fn variants(file: &ScenarioFile, named: Option<&str>) -> Vec<Option<String>>
 /// Returns the cases of a scenario: each variant with each cell of the matrix. `apply` builds the scenario
 /// for a variant and overrides; `extra_arguments` is appended to the command line of each case.
 pub fn cases<E>(
+    addons: &Addons,
     variants: &[Option<String>],
     overrides: &[String],
     axes: &[(String, Vec<String>)],
@@ -211,7 +213,7 @@ pub fn cases<E>(
                 variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", quote_argument(v)));
             arguments.push_str(&scenario.secrets.set_options(&all));
             arguments.push_str(extra_arguments);
-            arguments.push_str(scenario.allow_flag());
+            arguments.push_str(addons.allow_flag(&scenario));
             let shown = |((key, text), (_, axis)): (&(String, String), &(String, Vec<String>))| {
                 (key.clone(), shown_value(&scenario, key, text, axis))
             };
@@ -221,6 +223,7 @@ pub fn cases<E>(
                 recorded_failure: None,
                 is_saved_failure: false,
                 scenario: Arc::new(scenario),
+                addons: addons.clone(),
                 variant: variant.clone(),
                 matrix,
                 cell: set,
@@ -304,26 +307,25 @@ impl Plan {
 
     /// Executes a run. Returns an error if its world cannot be built.
     pub fn run(&self, number: u64) -> Result<RunSummary, SeedError> {
-        self.run_with(number, RunOptions::of_seed).map(|(summary, _)| summary)
+        self.run_with(number, Recorders::default()).map(|(summary, _)| summary)
     }
 
-    /// Like [`Plan::run`], for a caller that needs more than the summary. `options` gets the seed, and says what to
-    /// record. A run that has crashed has no outcome.
+    /// Like [`Plan::run`], for a caller that needs more than the summary. A run that has crashed has no outcome.
     pub(crate) fn run_with(
         &self,
         number: u64,
-        options: impl FnOnce(u64) -> RunOptions,
+        recorders: Recorders,
     ) -> Result<(RunSummary, Option<Outcome>), SeedError> {
         let (seed, case) = self.seed_and_case(number);
         let reproduce = self.reproduce(seed, case);
-        let options = RunOptions { reproduce, ..options(seed) };
+        let setup = Setup { reproduce, recorders, ..Setup::new(seed, &self.cases[case].addons) };
         let recorded = self.cases[case].recorded_failure.as_ref();
         let failures_of = if self.cases[case].is_saved_failure {
             FailureId::all_except_missed_fault
         } else {
             FailureId::all_of
         };
-        match runner::run(&self.cases[case].scenario, &options) {
+        match runner::run(&self.cases[case].scenario, &setup) {
             Ok(outcome) => {
                 let summary = RunSummary {
                     failure: FailureKind::of(&outcome),
@@ -335,7 +337,7 @@ impl Plan {
             Err(RunError::Crash(crash)) => {
                 Ok((RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()), None))
             }
-            Err(source) => Err(SeedError { seed, source: Box::new(source), reproduce: options.reproduce }),
+            Err(source) => Err(SeedError { seed, source: Box::new(source), reproduce: setup.reproduce }),
         }
     }
 }
@@ -364,8 +366,15 @@ mod tests {
             r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {}, "b": {} } }"#;
         let file = scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
         let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
-        let cases =
-            cases(&variants(&file, None), &[], &[parse_axis("/limit=1h,2h").unwrap()], "", apply).unwrap();
+        let cases = cases(
+            &Addons::default(),
+            &variants(&file, None),
+            &[],
+            &[parse_axis("/limit=1h,2h").unwrap()],
+            "",
+            apply,
+        )
+        .unwrap();
         assert_eq!(cases.len(), 6);
         assert_eq!(cases[3].arguments, " --variant a --set '/limit=2h'");
         let whole = Plan {

@@ -309,7 +309,7 @@ mod tests {
         Plan {
             scenario: "t".into(),
             seeds: "1..50".parse().unwrap(),
-            cases: cases(&variants(&file, None), &[], &[], "", apply).unwrap(),
+            cases: cases(&Default::default(), &variants(&file, None), &[], &[], "", apply).unwrap(),
             shard: (1, 1),
             fingerprint: "a".into(),
             skipped: Vec::new(),

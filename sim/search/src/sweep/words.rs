@@ -6,7 +6,6 @@ use account::plain::{counted, thousands};
 use account::suite::Suite;
 use account::{Verdict, invariant_title};
 use scenario::events::EventKind;
-use sim::runner::environment::apache;
 
 use super::info::SweepInfo;
 use super::invariants::{InvariantTally, RunKey};
@@ -95,8 +94,8 @@ pub fn scope(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Vec<String>
         _ => info.stop_reason(),
     };
     lines.extend(stop_reason.filter(|_| totals.runs < info.planned).map(str::to_owned));
-    let nodes = plan.cases.first().and_then(|case| case.scenario.observed_nodes.as_ref());
-    lines.extend(apache::scope_note(nodes, &Vec::from_iter(totals.later_kafka_versions.iter().cloned())));
+    let later_versions = Vec::from_iter(totals.later_kafka_versions.iter().cloned());
+    lines.extend(plan.cases.first().and_then(|case| case.addons.scope_note(&later_versions)));
     lines.extend(totals.withheld.lines());
     lines.extend(summary_of_counts(totals));
     lines.extend(allowed(totals));

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use scenario::{Client, ClientKind, Scenario, Topic, parse};
 use search::explore::{GeneratedScenario, findings, generate, name, size, text_by_name};
 use search::shrink::write;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use wire::sorted::SortedSet;
 
 /// The results of the seeds 1 to 300. They take long to generate, so the tests share them.
@@ -40,7 +40,7 @@ fn saved_file_reproduces_the_explored_run() {
         let file = parse(format!("{}.json", name(seed)).as_ref(), run.text).unwrap();
         let scenario = file.variant(None).unwrap();
         assert!(scenario.has_named_clusters() || scenario.steps.len() > generate(seed).scenario.steps.len());
-        let again = runner::run(&scenario, &RunOptions::of_seed(seed)).unwrap().report;
+        let again = runner::run(&scenario, &Setup::of_seed(seed)).unwrap().report;
         assert_eq!((again.digest, again.verdict), (run.summary.digest, run.summary.verdict), "seed {seed}");
     }
 }

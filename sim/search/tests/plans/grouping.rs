@@ -44,7 +44,7 @@ fn audit(file: &ScenarioFile, grouping: Grouping) -> Result<PlanSearch, SearchEr
         shortcuts: grouping == Grouping::On,
         ..SearchOptions::of(Entrance::Audit)
     };
-    PlanSearch::new(&file.variant(None).unwrap(), 0, SEED, &options)
+    PlanSearch::new(&file.variant(None).unwrap(), &Default::default(), 0, SEED, &options)
 }
 
 /// Returns the assignments of the declared topics that are simulated.

@@ -19,8 +19,14 @@ fn search(changes: &[&str], shortcuts: bool) -> PlanSearch {
     let file = scenario::parse(Path::new("production.json"), PRODUCTION.to_owned()).unwrap();
     let scenario =
         file.with_overrides(None, &Vec::from_iter(changes.iter().map(ToString::to_string))).unwrap();
-    PlanSearch::new(&scenario, 0, SEED, &SearchOptions { shortcuts, ..SearchOptions::of(Entrance::Sweep) })
-        .unwrap()
+    PlanSearch::new(
+        &scenario,
+        &Default::default(),
+        0,
+        SEED,
+        &SearchOptions { shortcuts, ..SearchOptions::of(Entrance::Sweep) },
+    )
+    .unwrap()
 }
 
 fn add(harms: &mut Harms, result: &PlanResult, search: &PlanSearch) {

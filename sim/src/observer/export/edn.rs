@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use checkers::program::Operations;
 use client::MessageId;
+use history::operations::Operations;
 use jepsen::{F, Kind};
 
 use super::{Entry, Export, Mop, Payload, Process, Role, Value};

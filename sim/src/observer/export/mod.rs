@@ -14,7 +14,7 @@
 //! Nothing is recorded unless the export was requested.
 
 mod edn;
-mod programs;
+mod operations;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -99,6 +99,15 @@ pub enum Capability {
 #[error("{0}")]
 pub struct Unsupported(pub &'static str);
 
+/// [`Capabilities`] that do not depend on any state.
+pub type Support = fn(Capability) -> Result<(), Unsupported>;
+
+impl Capabilities for Support {
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
+        self(capability)
+    }
+}
+
 /// The features of an environment. They are known before it is started.
 pub trait Capabilities {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported>;
@@ -151,12 +160,12 @@ impl UnsupportedFeature {
 }
 
 /// Returns the offset of a line, which is counted from 1.
-pub(super) fn start_of_line(text: &str, line: usize) -> usize {
+pub(crate) fn start_of_line(text: &str, line: usize) -> usize {
     text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum()
 }
 
 /// Returns the span of the first `key` after `start`. An override may have added the key: then it is the rest of the line.
-pub(super) fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
+pub fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
     let (rest, quoted) = (&text[start..], format!("\"{key}\""));
     match rest.find(&quoted) {
         Some(offset) => start + offset..start + offset + quoted.len(),
@@ -249,8 +258,9 @@ impl Check<'_> {
 
     /// Refuses a statement about a checker that does not run, since it would always hold or never.
     fn checker(&self, name: &str, origin: Origin) -> Result<(), UnsupportedFeature> {
-        let is_skipped = self.scenario.skipped_checkers().iter().any(|checker| checker.name() == name);
-        if is_skipped { self.require(Capability::InnerCheckers, origin, name) } else { Ok(()) }
+        let needs_inner_state =
+            scenario::Checker::NEED_INNER_STATE.iter().any(|checker| checker.name() == name);
+        if needs_inner_state { self.require(Capability::InnerCheckers, origin, name) } else { Ok(()) }
     }
 
     fn declared_violations(&self, declared: &DeclaredViolations) -> Result<(), UnsupportedFeature> {

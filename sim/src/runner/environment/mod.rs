@@ -6,12 +6,9 @@
 //! A step that exists only in the simulator, such as a fault of a disk, reaches the world through
 //! [`Environment::simulator`]. A scenario that needs more than an environment's `capabilities` is refused before it runs.
 
-pub mod apache;
-pub(super) mod apache_settings;
 pub mod capabilities;
 #[cfg(madsim)]
 mod functions;
-pub mod releases;
 pub(super) mod simulated;
 pub mod view;
 
@@ -155,7 +152,9 @@ pub trait ClusterProbe {
 
     fn host(&self, name: &str) -> Option<u32>;
 
-    fn hosts(&self) -> impl Iterator<Item = u32>;
+    fn hosts(&self) -> impl Iterator<Item = u32>
+    where
+        Self: Sized;
 
     /// Returns the number of an outside client, which is both its host and its process in an intercept. The client need
     /// not have connected. `None` if the cluster has no outside clients.
@@ -193,7 +192,9 @@ pub trait ClusterProbe {
     }
 
     /// Returns the view on which expectations are evaluated.
-    fn view<'a>(&'a self, runner: &'a ScenarioRunner) -> impl View + 'a;
+    fn view<'a>(&'a self, runner: &'a ScenarioRunner) -> impl View + 'a
+    where
+        Self: Sized;
 
     fn has_running_leader(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool;
 

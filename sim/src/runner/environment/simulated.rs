@@ -1,5 +1,6 @@
 //! The simulated [`Environment`]: virtual time, simulated links and disks, and direct access to the state of nodes.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
@@ -13,7 +14,6 @@ use world::{
     Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
 };
 
-use super::apache::{self, ApacheNodes};
 use super::capabilities::{Capabilities, Capability, Unsupported};
 use super::view::SimView;
 use super::{
@@ -22,6 +22,7 @@ use super::{
 };
 use crate::build;
 use crate::observer::logs::LogContent;
+use crate::runner::addons::Phase;
 use crate::runner::recovery::{UnreadCursor, pending, readers};
 use crate::runner::startup::topic_maker::TopicCreator;
 use crate::runner::steps::evaluate::View;
@@ -30,14 +31,13 @@ use crate::runner::{RunFailure, ScenarioRunner};
 /// The interval at which conditions are evaluated even without an event, in nanoseconds.
 pub(crate) const POLL_INTERVAL: u64 = 10_000_000;
 
+/// The nodes of an add-on can have [fewer](crate::runner::addons::NodeAddon::support).
 impl Capabilities for Simulation {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
         let world = self.world();
-        let is_apache =
-            world.has_observed_nodes() && world.procs().any(|proc| world.distribution_of(proc).is_some());
+        let has_releases = || world.procs().any(|proc| world.distribution_of(proc).is_some());
         match capability {
-            _ if is_apache => ApacheNodes.supports(capability),
-            Capability::ReleaseChanges => {
+            Capability::ReleaseChanges if !has_releases() => {
                 Err(Unsupported("Highwater's own nodes cannot change their release"))
             }
             _ => Ok(()),
@@ -159,7 +159,11 @@ impl Environment for Simulation {
         let login = runner.scenario.cluster.security.as_ref().and_then(|it| it.login(scenario::ADMIN_USER));
         let scenario = runner.scenario.clone();
         let acls = scenario.cluster.declared_acls();
-        let topics = super::apache_settings::topics(&scenario);
+        let topics = runner
+            .addons
+            .nodes
+            .as_ref()
+            .map_or(Cow::Borrowed(&scenario.topics[..]), |nodes| nodes.topics(&scenario));
         let maker = TopicCreator::new(acls.cloned(), &topics, broker, login.cloned());
         let proc = self.add_process(ProcSpec {
             name: runner.scenario.cluster.host_name("topic-maker"),
@@ -199,7 +203,7 @@ impl Environment for Simulation {
     }
 }
 
-/// Like [`advance`], but takes the stacks of programs and ends the run if it reaches `at`.
+/// Like [`advance`], but lets the add-on take stacks and ends the run if it reaches `at`.
 ///
 /// An earlier deadline would change the moments at which `done` is evaluated, and so the run. Therefore the time is
 /// examined only at those moments, and can be passed by up to [`POLL_INTERVAL`].
@@ -223,7 +227,7 @@ fn advance_to_stacks(
     if !has_arrived {
         return Ok(is_done);
     }
-    runner.take_stacks(stage.world_mut(), at);
+    runner.run_addon_now(stage, Phase::Dump(at))?;
     Err(RunFailure::Interrupted)
 }
 
@@ -376,10 +380,6 @@ impl ClusterProbe for World {
         let listens =
             |at: &Endpoint| self.host(&at.host).is_some_and(|host| self.is_listening(host, at.port));
         are_running && (!self.has_observed_nodes() || build::bootstrap(scenario).iter().all(listens))
-    }
-
-    fn startup_failure(&self) -> Option<RunFailure> {
-        self.has_observed_nodes().then(|| apache::halted_node(self))?.map(RunFailure::liveness)
     }
 
     fn has_offline_log_dir(&self, proc: ProcId) -> bool {

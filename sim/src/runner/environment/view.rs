@@ -50,7 +50,7 @@ impl SimView<'_> {
         let partition = client::TopicPartition::new(topic, partition);
         let position = match client {
             Some(client::Process::Consumer(consumer)) => consumer.consumer().position(&partition),
-            _ => self.runner.observer.stand_ins.position(process, &partition),
+            _ => self.runner.observer.follower().and_then(|it| it.position(process, &partition)),
         };
         position.unwrap_or(0)
     }

@@ -175,7 +175,7 @@ impl ScenarioRunner {
             return Vec::new();
         }
 
-        let has_run = |name: &str| self.scenario.skipped_checkers().iter().all(|it| it.name() != name);
+        let has_run = |name: &str| self.addons.skipped_checkers().iter().all(|it| it.name() != name);
         let required = self.scenario.finally.violations.has.iter();
         required
             .filter(|entry| has_run(&entry.name) && !findings.iter().any(|found| self.matches(entry, found)))
@@ -202,7 +202,7 @@ impl ScenarioRunner {
             is_of_program && matches!(violation.checker, Checker::Duplicate | Checker::NonmonotonicSend);
         let Some(topic) = found.1.violation.subject.topic().filter(|_| is_judged) else { return false };
         let mut deliveries = self.scenario.programs().filter_map(|(_, program)| program.delivery.as_ref());
-        found.0 == self.observer.cluster_of_programs()
+        found.0 == self.observer.cluster_of_addon()
             && deliveries
                 .any(|it| it.result_topics().any(|own| own == topic) || it.is_dead_letter_topic(topic))
     }

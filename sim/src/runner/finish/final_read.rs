@@ -25,7 +25,7 @@ impl ScenarioRunner {
             return Ok(());
         }
         let reader =
-            env.add_process(build::reader(&self.scenario, &topics, &self.observer.topics_read_in_full()));
+            env.add_process(build::reader(&self.scenario, &topics, &self.observer.topics_of_addon().in_full));
         self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
         let timed_out = self.await_reader(env, reader, &topics)?;

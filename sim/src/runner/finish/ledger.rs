@@ -14,9 +14,9 @@ use crate::runner::ScenarioRunner;
 use crate::runner::environment::{ClusterProbe, ConditionInputs, Environment};
 
 impl ScenarioRunner {
-    /// Checks the history of the selected cluster against what has been read, and closes its ledger. Programs can be
-    /// judged only after the final reader.
-    pub(super) fn close_ledger(&mut self, probe: &impl ClusterProbe, judges_programs: bool) {
+    /// Checks the history of the selected cluster against what has been read, and closes its ledger. The add-on can
+    /// judge only after the final reader.
+    pub(super) fn close_ledger(&mut self, probe: &impl ClusterProbe, is_final: bool) {
         let is_unread = |(topic, partition): &(String, i32)| {
             !self.observer.is_final_read_complete(topic, *partition)
                 && !probe.has_running_leader(self, topic, *partition)
@@ -25,16 +25,17 @@ impl ScenarioRunner {
             self.inspect_disks(probe);
         }
         self.observer.check_history(probe.now());
-        let writes = judges_programs.then(|| self.observer.program_writes()).flatten();
+        let writes = is_final.then(|| self.observer.writes_of_addon()).flatten();
         let settlement = self.settlement(probe);
         self.observer.checkers.settle(&settlement, writes.as_ref());
         self.observer.publish_losses(probe.now());
-        if judges_programs {
+        if is_final {
             self.report_missed_messages(probe);
         }
-        let verdict = writes.and_then(|_| self.observer.judge_programs(&self.scenario));
-        let unchecked = self.observer.report_programs(verdict, probe.now());
-        self.stalled_clients.extend(unchecked);
+        if writes.is_some() {
+            let unchecked = self.observer.add_judgement(probe.now());
+            self.stalled_clients.extend(unchecked);
+        }
     }
 
     /// Closes the ledgers of a run that has failed before its history was checked. Only losses become findings, and

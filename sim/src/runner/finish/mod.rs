@@ -4,16 +4,11 @@
 mod declared;
 mod final_read;
 mod in_flight;
-pub(super) mod leave_down;
 mod ledger;
 mod problems;
-mod programs;
 mod progress;
 pub(crate) mod report;
-mod requests;
 mod restore_to_read;
-mod results;
-mod routes;
 mod same_event;
 pub mod unread;
 
@@ -23,6 +18,7 @@ use scenario::{Checker, ClientKind, ClusterId, NodeDef};
 use wire::sans_io::Nanos;
 use world::{ProcId, ProcState};
 
+use super::addons::{Moment, Phase};
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::recovery::UnreadCursor;
 use super::steps::evaluate::View;
@@ -94,9 +90,9 @@ impl ScenarioRunner {
             env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
         }
 
-        // The findings about programs are the last ones.
-        let of_programs = self.observer.cluster_of_programs();
-        for id in self.cluster_ids().filter(|id| *id != of_programs).chain([of_programs]) {
+        // The findings of the add-on are the last ones.
+        let of_addon = self.observer.cluster_of_addon();
+        for id in self.cluster_ids().filter(|id| *id != of_addon).chain([of_addon]) {
             self.in_cluster(id, |runner| runner.close_ledger(env.probe(), true));
         }
     }
@@ -108,7 +104,7 @@ impl ScenarioRunner {
         before_restoring: Option<Expectations>,
     ) -> Result<(), RunFailure> {
         self.deferred_failure.take().map_or(Ok(()), Err)?;
-        self.check_result_commands()?;
+        self.addon_failure(Moment::FinalChecks).map_or(Ok(()), Err)?;
         let fired = self.check_intercepts_fired();
         if self.fails_final_check(FinalCheck::InterceptsFired, fired.is_ok()) {
             return fired;
@@ -146,16 +142,16 @@ impl ScenarioRunner {
         self.close_ledger(probe, false);
     }
 
-    /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.
+    /// Returns the existing topics that the scenario's clients write to or that the add-on needs, sorted.
     pub(super) fn written_topics(&self) -> Vec<String> {
         let written = self.scenario.local_clients().filter_map(|client| match client.kind.declared() {
             ClientKind::Producer { topic, .. } | ClientKind::Transactional { to: topic, .. } => Some(topic),
             _ => None,
         });
-        let of_programs = self.program_topics();
+        let of_addon = self.observer.topics_of_addon().written;
         let exists =
             |topic: &&String| self.observer.cluster.partitions.keys().any(|(known, _)| known == *topic);
-        let mut topics: Vec<String> = written.chain(&of_programs).filter(exists).cloned().collect();
+        let mut topics: Vec<String> = written.chain(&of_addon).filter(exists).cloned().collect();
         topics.sort();
         topics.dedup();
         topics
@@ -165,13 +161,7 @@ impl ScenarioRunner {
     async fn drain<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let restores = self.must_recover();
         let is_consumer = |kind: &ClientKind| matches!(kind, ClientKind::Consumer { .. });
-        // A program can be expected to catch up only with a healthy cluster.
-        let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
-        if has_delivery {
-            self.restore_for_programs(env).await?;
-            self.await_accepted_requests(env).await?;
-        }
-        let feeders = self.running_feeders(env);
+        self.run_addon(env, Phase::AfterSteps).await?;
         // The cluster cannot become idle while other clients write or change it.
         self.stop_clients(env, |kind| {
             kind.makes_inputs()
@@ -182,8 +172,7 @@ impl ScenarioRunner {
             self.restore_cluster(env).await?;
         }
         self.finish_mirrors(env).await?;
-        self.select(self.observer.cluster_of_programs());
-        self.finish_programs(env, &feeders).await?;
+        self.run_addon(env, Phase::Finish).await?;
         if restores && env.simulator().is_some() {
             self.time_limit = self.time_limit.max(self.scenario.recovery_limit);
         }
@@ -244,8 +233,8 @@ impl ScenarioRunner {
         Ok(())
     }
 
-    /// Ends all faults, and gets every node running again that `finally.leave_down` does not keep down.
-    async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+    /// Ends all faults, and gets every node running again that the add-on does not keep down.
+    pub(super) async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         self.restore_nodes(env, |_| true).await
     }
 
@@ -264,7 +253,7 @@ impl ScenarioRunner {
             .scenario
             .all_nodes()
             .filter(|node| selects(node))
-            .filter(|node| !self.not_joined.contains(&node.name) && !self.left_down.contains(&node.name));
+            .filter(|node| !self.not_joined.contains(&node.name) && !self.kept_down.contains(&node.name));
         let procs: Vec<ProcId> = nodes.filter_map(|node| env.probe().process(&node.name)).collect();
         for &proc in &procs {
             if !env.probe().is_alive(proc) {

@@ -40,8 +40,6 @@ impl ScenarioRunner {
         {
             problems.push(Problem { kind: ProblemKind::UncheckedMessages, reason });
         }
-        let states = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.uncompared_states.clone());
-        problems.extend(states.map(|reason| Problem { kind: ProblemKind::UncomparedState, reason }));
         problems
     }
 

@@ -10,6 +10,7 @@ use checkers::suite::Finding;
 use scenario::{ClientKind, Cluster, ClusterId, Scenario};
 
 use super::unread::{GroupAccounts, unread_by_groups};
+use crate::runner::addons::{ClientReports, NodeRemarks};
 use crate::runner::environment::ClusterProbe;
 use crate::runner::steps::chaos::Scheduled;
 use crate::runner::steps::evaluate::View;
@@ -25,31 +26,19 @@ impl ScenarioRunner {
         reproduce: &str,
     ) -> RunReport {
         let scenario = &self.scenario;
-        let (mut programs, mut groups, mut partitions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let mut groups = BTreeMap::new();
+        let mut partitions = Vec::new();
         let mut ledger = self.observer.ledger_report(scenario);
         self.inspect_each_cluster(|runner| {
             let view = probe.view(runner);
             let accounts = runner.group_accounts(probe, &view);
             ledger.unread.extend(unread_by_groups(&runner.scenario.cluster, &accounts));
-            programs.extend(runner.observer.verdicts.iter().flat_map(|verdicts| verdicts.reports.clone()));
             groups.extend(group_reports(&runner.scenario, &view, &accounts));
             partitions.extend(runner.partition_reports(&view));
         });
-        for (index, (client, _)) in scenario.programs().enumerate() {
-            let Some(program) = programs.get_mut(&client.name) else { continue };
-            let commands = self.observer.result_commands.iter().filter(|command| command.program == index);
-            program.errors = self.observer.programs.errors(&client.name);
-            program.errors.extend(commands.flat_map(|command| command.stderr.errors()));
-        }
-        self.add_crashes(&mut programs);
-        for (client, program) in &mut programs {
-            program.needs_missing_feature = !self.observer.programs.missing_features(client).is_empty();
-            program.unseen_wait = self.unseen_wait_of(client, probe.now());
-            program.snapshots = self.stalls_of(client, result);
-            self.observer.liveness_probes.report(client, program, &|at| self.observer.seconds(at));
-        }
-        let crashes = programs.values().flat_map(|program| &program.crashes);
-        let crash_warnings: Vec<String> = crashes.map(|crash| crash.text.clone()).collect();
+        let ClientReports { programs, problems, caveat, warnings, likely_cause } =
+            self.client_addon().map(|addon| addon.report(self, probe.now(), result)).unwrap_or_default();
+
         let mut report = RunReport {
             scenario: scenario.name.clone(),
             file: None,
@@ -95,11 +84,10 @@ impl ScenarioRunner {
                 .iter()
                 .chain(&scenario.override_warnings)
                 .chain(&self.step_warnings)
-                .chain(&self.left_down.warning)
+                .chain(&caveat)
                 .chain(&self.recovery_warnings)
                 .cloned()
-                .chain(self.observer.programs.warnings())
-                .chain(crash_warnings)
+                .chain(warnings)
                 .chain(self.polling_warning(probe))
                 .chain(self.observer.intercepts.warnings())
                 .collect(),
@@ -107,19 +95,20 @@ impl ScenarioRunner {
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
         };
         report.ledger.unread.extend(report.mirrors.iter().flat_map(account::MirrorReport::unread));
-        if let Some(world) = probe.world().filter(|world| world.has_observed_nodes()) {
+        let mut remarks = NodeRemarks::default();
+        if let Some((nodes, world)) = self.addons.nodes.as_ref().zip(probe.world()) {
             // The causes come from the inner state of nodes, and would take these for dead.
             report.outages.iter_mut().for_each(|outage| outage.phases.clear());
-            report.warnings.extend(crate::runner::environment::apache::warnings(world));
-            report
-                .warnings
-                .extend(crate::runner::environment::releases::ignored_settings(world, &self.scenario));
-            report.warnings.extend(crate::runner::environment::apache_settings::warnings(scenario));
+            remarks = nodes.remarks(world, scenario, self.observer.origin);
         }
+        report.warnings.extend(remarks.warnings);
 
         report.unsettled.problems = self.problems(probe, result, &report);
+        report.unsettled.problems.extend(problems);
         report.pictured = self.pictured_partition(&report);
-        self.lead_with_missing_feature(&mut report);
+        if let Some(warning) = likely_cause {
+            lead_with(&mut report, &warning);
+        }
         report.fold_checks();
 
         report.unsettled.met_final_checks.clone_from(&self.met_final_checks);
@@ -128,38 +117,10 @@ impl ScenarioRunner {
             report.unsettled.declared = self.declared_failures();
         }
         report.scope = self.scope(probe, &report);
+        report.scope.kafka_errors = remarks.errors;
         report.scope.checkers = self.active_checkers(&report, probe.world().is_some());
         scenario.secrets.hide_in_report(&mut report);
         report
-    }
-
-    /// Moves the warning about a missing feature, such as TLS, to the front of a failed run's reason. A client that needs
-    /// the feature cannot work at all, so whatever else has failed is probably a consequence.
-    fn lead_with_missing_feature(&self, report: &mut RunReport) {
-        let programs = self.scenario.programs();
-        let mut warnings =
-            programs.flat_map(|(client, _)| self.observer.programs.missing_features(&client.name));
-        let Some(warning) = warnings.next() else { return };
-        let Some(Problem { kind, reason }) = report.unsettled.problems.first_mut() else { return };
-        if matches!(kind, ProblemKind::End(Verdict::Crash | Verdict::Interrupted)) {
-            return;
-        }
-
-        *reason = format!("{warning}. Also: {reason}");
-        report.warnings.retain(|other| *other != warning);
-    }
-
-    /// Adds the crashes of programs, also of those that were not judged because the run has ended early.
-    fn add_crashes(&self, programs: &mut BTreeMap<String, account::ProgramReport>) {
-        for (index, (client, _)) in self.scenario.programs().enumerate() {
-            for (crash, _) in self.observer.crashes(&client.name) {
-                let unjudged = || {
-                    let verdicts = self.observer.verdicts.as_ref();
-                    verdicts.map(|verdicts| verdicts.programs.activity(index)).unwrap_or_default()
-                };
-                programs.entry(client.name.clone()).or_insert_with(unjudged).crashes.push(crash);
-            }
-        }
     }
 
     fn pictured_partition(&self, report: &RunReport) -> Option<String> {
@@ -254,6 +215,17 @@ impl ScenarioRunner {
             })
             .collect()
     }
+}
+
+/// Moves a warning to the front of a failed run's reason.
+fn lead_with(report: &mut RunReport, warning: &str) {
+    let Some(Problem { kind, reason }) = report.unsettled.problems.first_mut() else { return };
+    if matches!(kind, ProblemKind::End(Verdict::Crash | Verdict::Interrupted)) {
+        return;
+    }
+
+    *reason = format!("{warning}. Also: {reason}");
+    report.warnings.retain(|other| other != warning);
 }
 
 pub(super) fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {

@@ -1,19 +1,17 @@
 //! The phase before the first step: nodes start, topics are created, clients start.
 //!
-//! Time 0 is the moment at which every declared topic has its full ISR. Dependencies, such as databases, start then, and
-//! the other clients start when the dependencies are ready.
+//! Time 0 is the moment at which every declared topic has its full ISR. The add-on then starts the dependencies, such as
+//! databases, and the other clients start when those are ready.
 
-pub(super) mod dependencies;
 mod replica_logs;
 pub(super) mod topic_maker;
-
-use std::sync::Arc;
 
 use account::Tone;
 use scenario::{Client, ClusterId};
 use wire::sans_io::Nanos;
-use world::{ProcId, ProcSpec, ProcState, ProcessFactory};
+use world::{ProcId, ProcSpec, ProcState, World};
 
+use super::addons::{AddonError, Phase};
 use super::environment::capabilities;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::steps::intercepts::selects_node_requests_by_topic;
@@ -27,7 +25,10 @@ impl ScenarioRunner {
     /// Starts the nodes, creates the topics, waits until they are served, and starts the clients.
     pub async fn begin<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
-        scenario.check_programs_allowed().map_err(RunFailure::expectation)?;
+        self.addons.check_allowed(&scenario).map_err(RunFailure::expectation)?;
+        if let Some(support) = self.addons.nodes.as_ref().and_then(|nodes| nodes.support()) {
+            capabilities::check(&scenario, &support).map_err(RunFailure::expectation)?;
+        }
         capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
         if let Some(stage) = env.simulator().filter(|_| selects_node_requests_by_topic(&scenario)) {
             stage.world_mut().track_follower_sessions();
@@ -50,9 +51,6 @@ impl ScenarioRunner {
         if let Some(stage) = env.simulator().filter(|_| needs_intercepts) {
             stage.world_mut().enable_intercepts();
         }
-        if let Some(stage) = env.simulator().filter(|_| self.takes_census) {
-            stage.world_mut().start_census();
-        }
         self.changed_at = origin;
         self.for_each_cluster(|runner| {
             runner.update_features(env);
@@ -69,22 +67,10 @@ impl ScenarioRunner {
         self.start_clients(env).await
     }
 
-    /// Starts the dependencies, and when they are ready the other clients.
     async fn start_clients<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        self.run_addon(env, Phase::Start).await?;
+
         let scenario = self.scenario.clone();
-        if scenario.clients.iter().any(|client| scenario.is_dependency(client)) {
-            // A dependency may look up the name of any other program.
-            for (client, _) in scenario.programs() {
-                client.processes().iter().for_each(|process| _ = self.prepare_client(env, client, process));
-            }
-            if let Err(problem) = Box::pin(self.start_dependencies(env)).await? {
-                return Err(RunFailure::expectation(self.not_ready.insert(problem)));
-            }
-            self.changed_at = env.now();
-        }
-        if scenario.programs().any(|(_, program)| program.has_result_commands()) {
-            Box::pin(self.read_initial_results(env)).await?;
-        }
         for client in scenario.clients.iter().filter(|client| !scenario.is_dependency(client)) {
             for process in client.processes() {
                 let proc = self.prepare_client(env, client, &process);
@@ -118,9 +104,11 @@ impl ScenarioRunner {
             Err(RunFailure::Liveness(format!("{problem} within {seconds} s of the start")))
         };
         let ready = env.advance(self, deadline, &inputs, |runner, probe| {
-            probe.brokers_ready(&runner.scenario) || probe.startup_failure().is_some()
+            let has_failed = || probe.world().is_some_and(|world| runner.failed_start(world).is_some());
+            probe.brokers_ready(&runner.scenario) || probe.startup_failure().is_some() || has_failed()
         })?;
-        if let Some(failure) = env.probe().startup_failure() {
+        let of_addon = || self.failed_start(env.probe().world()?).map(RunFailure::liveness);
+        if let Some(failure) = env.probe().startup_failure().or_else(of_addon) {
             return Err(failure);
         }
         if !ready {
@@ -134,6 +122,11 @@ impl ScenarioRunner {
             return timeout("the declared topics did not have their full ISR");
         }
         self.await_replica_logs(env)
+    }
+
+    /// Describes a node of an add-on that has ended before the cluster was ready.
+    pub(super) fn failed_start(&self, world: &World) -> Option<AddonError> {
+        self.addons.nodes.as_ref()?.failed_start(world)
     }
 
     fn topics_have_full_isr(&self) -> bool {
@@ -207,13 +200,13 @@ impl ScenarioRunner {
         client: &Client,
         process: &str,
     ) -> ProcId {
-        let first = (self.observer.messages_created(process), self.observer.transactions(process));
-        let mut factory = build::process_factory(&self.scenario, client, process, first);
-        if let ProcessFactory::Program(spec) = &mut factory
-            && client.program().is_some_and(|program| program.server.is_some())
-        {
-            self.servers.configure(&client.name, Arc::make_mut(spec));
-        }
+        let factory = if client.program().is_some() {
+            let addon = self.client_addon().expect("a caller that allows programs supplies their add-on");
+            addon.factory(self, client, process)
+        } else {
+            let first = (self.observer.messages_created(process), self.observer.transactions(process));
+            build::process_factory(&self.scenario, client, process, first)
+        };
         let proc = match env.probe().process(process) {
             Some(proc) => {
                 env.set_factory(proc, factory);

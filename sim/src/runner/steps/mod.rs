@@ -15,6 +15,7 @@ pub(super) mod look_ahead;
 mod members;
 pub(crate) mod network_faults;
 mod reconfigure;
+pub mod release;
 mod roll;
 mod witness;
 
@@ -290,7 +291,7 @@ impl ScenarioRunner {
                 let result = env.control(proc, action).await;
                 // A liveness probe ends a long pause by a restart, whose timing is not the scenario's to know.
                 let has_ended_pause =
-                    action == ProcessAction::Resume && self.observer.liveness_probes.has_restarted(name);
+                    action == ProcessAction::Resume && self.observer.restarts.has_been_unhealthy(name);
                 if result.is_err() && (self.replay.has_diverged || has_ended_pause) {
                     continue;
                 }
@@ -307,10 +308,14 @@ impl ScenarioRunner {
         match state {
             ProcState::Halted => true,
             ProcState::Down if self.observer.restarts.applies_to(name) => true,
-            ProcState::Down if self.observer.programs.contains(name) => true,
+            ProcState::Down if self.is_program(name) => true,
             ProcState::Down => self.observer.stats(name).is_some_and(|stats| stats.fatal_error.is_some()),
             _ => false,
         }
+    }
+
+    fn is_program(&self, process: &str) -> bool {
+        self.scenario.programs().any(|(client, _)| client.processes().iter().any(|name| name == process))
     }
 
     /// Waits until the processes have ended. Returns `false` after [`STOP_TIMEOUT`].

@@ -7,8 +7,9 @@ use scenario::{LAB, NodeDef, SettingChanges, Step, advertise, node_config};
 use wire::sorted::SortedMap;
 use world::World;
 
+use super::release;
 use crate::build;
-use crate::runner::environment::{ProcessAction, releases};
+use crate::runner::environment::ProcessAction;
 use crate::runner::target::process_named;
 use crate::runner::{RunFailure, ScenarioRunner, TargetError};
 
@@ -40,7 +41,8 @@ impl ScenarioRunner {
         let proc = process_named(world, name)?;
         let running = |error| RunFailure::in_verb("start", error);
         ProcessAction::Start.check(name, world.state(proc)).map_err(running)?;
-        let release = releases::of_step(&self.scenario, step).map_err(RunFailure::expectation)?.cloned();
+        let release =
+            release::of_step(self.addons.observed_nodes(), step).map_err(RunFailure::expectation)?.cloned();
 
         let before = (self.setting_changes.len(), self.addresses.clone());
         let changes = step.setting_changes.as_deref().cloned().unwrap_or_default();
@@ -59,7 +61,7 @@ impl ScenarioRunner {
         if let Some(release) = release {
             let version = release.version().to_owned();
             world.set_distribution(proc, release).map_err(|error| RunFailure::in_verb("start", error))?;
-            let is_first = self.scenario.distribution().is_some_and(|first| first.version() == version);
+            let is_first = self.addons.distribution().is_some_and(|first| first.version() == version);
             if !is_first && !self.later_kafka_versions.contains(&version) {
                 self.later_kafka_versions.push(version);
             }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use sim::runner::ScenarioRunner;
 use sim::runner::script::Script;
 use sim::runner::steps::chaos;
-use sim::runner::{self, RunOptions};
+use sim::runner::{self, Setup};
 use world::World;
 
 /// The topic on the extra brokers. Its losses are real, and allowed.
@@ -43,7 +43,7 @@ impl Script for Assignment {
 
 impl ProvingRun {
     pub fn of(entry: &Entry, seed: u64) -> ProvingRun {
-        let (path, options) = (hunt::path(entry.run.0), RunOptions::of_seed(seed));
+        let (path, options) = (hunt::path(entry.run.0), Setup::of_seed(seed));
         let mut document: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
         match document.get_mut("clusters").and_then(Value::as_object_mut) {
             Some(clusters) => clusters.values_mut().for_each(|each| each["mutants"] = json!([entry.mutant])),
@@ -66,7 +66,7 @@ impl ProvingRun {
         let mut start = self.document.clone();
         start["steps"] = json!([{ "wait": "1s" }]);
         let script = Arc::new(Mutex::new(Assignment::default()));
-        let options = RunOptions { script: Some(script.clone()), ..RunOptions::of_seed(self.seed) };
+        let options = Setup { script: Some(script.clone()), ..Setup::of_seed(self.seed) };
         runner::run(&self.scenario(&start), &options).unwrap();
         let assignment = std::mem::take(&mut *script.lock().unwrap());
         let declared = self.document["topics"].as_array().cloned().unwrap_or_default();

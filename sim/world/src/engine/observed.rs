@@ -74,6 +74,10 @@ impl ObservedNodes {
     pub fn distributions(&self) -> impl Iterator<Item = &Arc<dyn Distribution>> {
         self.distribution.iter().chain(&self.later_distributions)
     }
+
+    pub fn distribution_named(&self, version: &str) -> Option<&Arc<dyn Distribution>> {
+        self.distributions().find(|distribution| distribution.version() == version)
+    }
 }
 
 impl fmt::Debug for ObservedNodes {
@@ -81,12 +85,6 @@ impl fmt::Debug for ObservedNodes {
         f.debug_tuple("ObservedNodes")
             .field(&Vec::from_iter(self.distributions().map(|it| it.version())))
             .finish()
-    }
-}
-
-impl PartialEq for ObservedNodes {
-    fn eq(&self, other: &ObservedNodes) -> bool {
-        Arc::ptr_eq(&self.new_observer, &other.new_observer)
     }
 }
 

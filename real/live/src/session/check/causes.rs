@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use account::{KeyEventRow, condense};
-use checkers::program::Clue;
-use checkers::program::outside::display_name;
 use history::run::{BLOCKS, Fault, LinkChange, LinkFaultKind, RunHistory};
+use programs::verdict::Clue;
+use programs::verdict::outside::display_name;
 use scenario::{ClusterId, Scenario};
 use server::tap;
 use wire::sans_io::Nanos;

@@ -7,8 +7,8 @@ use account::condense;
 use account::ledger::Removal;
 use checkers::evidence::real_nodes::ReadLog;
 use checkers::history::FinalRead;
-use checkers::program::outside::{Logs, PartitionRecords, SentBatches};
 use checkers::suite::Checkers;
+use programs::verdict::outside::{Logs, PartitionRecords, SentBatches};
 use server::Cluster;
 use wire::TopicPartition;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use account::VerbKind;
 use broker_core::event::{Event, PartitionState};
-use checkers::program::outside::{Recorded, Traffic};
 use history::run::Leaders;
+use programs::verdict::outside::{Recorded, Traffic};
 use scenario::Scenario;
 use server::{Cluster, Phase};
 use wire::{TopicPartition, Uuid};

@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use checkers::program::outside::{SentBatches, StoredBatch};
 use codecs::StdCodecs;
+use programs::verdict::outside::{SentBatches, StoredBatch};
 use wire::Rope;
 use wire::batch::{Batch, ControlRecord, LOG_OVERHEAD};
 

@@ -5,7 +5,7 @@
 //! 1. It takes the [`Recording`] as it is. `history` derives the leaders from the nodes' events, and the check waits for
 //!    an election whose outcome decides what a log holds.
 //! 2. `logs` reads the leaders' files, which now have every record that the recording shows as acknowledged.
-//! 3. [`checkers::program::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
+//! 3. [`programs::verdict::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
 //! 4. If results are still missing and there is time left, another round follows. Otherwise `report` writes the result.
 
 mod causes;
@@ -23,11 +23,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use ::history::operations::Operations;
 use account::RunReport;
 use account::ledger::{Account, Balance, Unchecked};
 use checkers::Checker;
-use checkers::program::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
-use checkers::program::{Clue, Mistake, Operations};
+use checkers::mistake::Mistake;
+use programs::verdict::Clue;
+use programs::verdict::outside::{ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery};
 use scenario::Scenario;
 use server::Cluster;
 use world::SimTime;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use checkers::Checker;
-use checkers::program::outside::{IdSource, OutsideDelivery};
+use programs::verdict::outside::{IdSource, OutsideDelivery};
 use scenario::diagnostic::Diagnostic;
 use scenario::fragment::{Fragment, Place};
 use scenario::program::{Guarantee, InputFilter};

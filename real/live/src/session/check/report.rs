@@ -9,10 +9,10 @@ use account::{
 };
 use broker_core::event::Event;
 use checkers::Detail;
-use checkers::program::ProgramFinding;
-use checkers::program::outside::display_name;
 use history::film::LiveFilm;
 use history::film::document::FilmMetadata;
+use programs::verdict::ProgramFinding;
+use programs::verdict::outside::display_name;
 use scenario::program::Program;
 use scenario::{Client, ClientKind, Scenario};
 use server::{NodeFailure, Phase};

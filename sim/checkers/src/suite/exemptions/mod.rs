@@ -91,7 +91,7 @@ impl Checkers {
     }
 
     /// Returns why the offsets that a group had committed at the start of `span` may have been lost before its end.
-    pub(crate) fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
+    pub fn offsets_lost_during(&self, group: &str, span: Range<SimTime>) -> Option<Exemption> {
         self.offsets_loss(group, |dropped| dropped.until.at >= span.start && dropped.takeover.at < span.end)
     }
 

@@ -98,8 +98,6 @@ pub(crate) fn scenario(
         swarm: None,
         drawn: Vec::new(),
         secrets: Default::default(),
-        program_host: None,
-        observed_nodes: None,
         functions: Default::default(),
     })
 }

@@ -44,7 +44,8 @@ const OF_MEMBERS: [&str; 4] =
     ["session.timeout.ms", "heartbeat.interval.ms", "max.poll.interval.ms", "partition.assignment.strategy"];
 
 pub(super) fn check(root: &Tree, scenario: &Scenario, warnings: &mut Warnings<'_>) {
-    if scenario.programs().next().is_none() && scenario.observed_nodes.is_none() {
+    if scenario.programs().next().is_none() && scenario.cluster.implementation == crate::Implementation::Core
+    {
         warnings.of_key(Some(root), "cpu_limit", "it limits programs, and the scenario has none");
     }
 

@@ -241,7 +241,7 @@ pub(crate) fn fenced_after(runner: &ScenarioRunner) -> u64 {
 }
 
 /// Returns the newest metadata image of any running node.
-pub(crate) fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
+pub fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = runner.scenario.cluster.nodes.iter();
     let images = nodes.filter_map(|n| Some(world.node_view(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)

@@ -30,8 +30,7 @@ use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use world::{ProcState, SimTime, Simulation, World};
 
-use crate::runner::environment::apache::ApacheNodes;
-use crate::runner::environment::capabilities::Capabilities;
+use crate::runner::environment::capabilities::{Capabilities, Support};
 use crate::runner::{RunFailure, ScenarioRunner};
 use draw::{Candidate, Draw, Recovery};
 use keep::{ClusterHealth, FaultImpact};
@@ -116,7 +115,8 @@ pub async fn play(
     step: &Step,
     chaos: &Chaos,
 ) -> Result<(), RunFailure> {
-    let for_kafka = runner.draws_for_kafka.then(|| limited_to_kafka(runner, chaos)).transpose()?;
+    let for_kafka =
+        runner.possible_faults.map(|support| limited_to_kafka(runner, chaos, support)).transpose()?;
     let chaos = for_kafka.as_ref().unwrap_or(chaos);
 
     runner.log_step(sim.world().now(), step, format!("chaos for {}", chaos.span));
@@ -166,9 +166,13 @@ pub async fn play(
 }
 
 /// Leaves out the kinds of faults that Apache Kafka's nodes cannot have, and names them in a warning.
-fn limited_to_kafka(runner: &mut ScenarioRunner, chaos: &Chaos) -> Result<Chaos, RunFailure> {
+fn limited_to_kafka(
+    runner: &mut ScenarioRunner,
+    chaos: &Chaos,
+    support: Support,
+) -> Result<Chaos, RunFailure> {
     let (mut faults, lacking): (Vec<_>, Vec<_>) =
-        chaos.faults.iter().copied().partition(|(kind, _)| ApacheNodes.supports_fault(*kind).is_ok());
+        chaos.faults.iter().copied().partition(|(kind, _)| support.supports_fault(*kind).is_ok());
     if faults.is_empty() {
         return Err(RunFailure::in_verb("chaos", "Apache Kafka's nodes support none of its kinds of faults"));
     }

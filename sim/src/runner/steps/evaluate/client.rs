@@ -1,11 +1,12 @@
 //! Measures a client.
 
 use account::plain::decimal;
-use scenario::condition::{Bounds, ClientFigure, Figure, Quantile, RateOf, Test};
+use scenario::condition::{Bounds, ClientFigure, Figure, Quantile, RateOf, Reaction, Test};
 use scenario::{Client, ClientKind, Duration, Subject, Target};
 use world::SimTime;
 
 use super::Evaluator;
+use crate::observer::follower::ClientFacts;
 use crate::observer::stats::{ClientStats, LastError};
 
 /// Finding a message behind more than this many others at each tick would make an outage cost its square. Its wait is
@@ -53,7 +54,7 @@ impl<'a> Evaluator<'a> {
             ClientFigure::Aborted => stats.aborted,
             ClientFigure::Lost => scan.map_or(stats.lost, |scan| scan.lost),
             ClientFigure::Duplicated => scan.map_or(stats.duplicated, |scan| scan.duplicated),
-            ClientFigure::Starts => self.runner.observer.program_starts(self.name()).count() as u64,
+            ClientFigure::Starts => self.runner.observer.facts(self.name()).starts,
         };
         self.counted(count as f64)
     }
@@ -79,6 +80,20 @@ impl<'a> Evaluator<'a> {
             last_line.map_or("nothing was printed".to_owned(), |line| format!("printed \"{line}\""))
         });
         Some(output.contains(text))
+    }
+
+    pub(super) fn has_reacted(&mut self, reaction: Reaction) -> Option<bool> {
+        let name = self.name();
+        let runner = self.runner;
+        let now = SimTime(self.now);
+        let memo = &mut self.memo.reactions;
+        let found = runner
+            .client_addon()
+            .and_then(|addon| addon.reaction(runner, self.view, name, reaction, now, memo));
+
+        let (holds, text) = found.or_else(|| self.missing(|| format!("{name} has not started")))?;
+        self.note(|| text);
+        Some(holds)
     }
 
     pub(super) fn rate(&mut self, of: RateOf, over: Duration) -> Option<f64> {
@@ -182,23 +197,21 @@ impl<'a> Evaluator<'a> {
         let is_own = |process: &str| processes.iter().any(|name| name == process);
 
         // A program can join another group at any time.
-        let joined = observer.translator.groups(is_own);
+        let ClientFacts { groups: joined, unseen_wait, .. } =
+            if processes.is_empty() { ClientFacts::default() } else { observer.facts(self.name()) };
         let seconds = observer.outages.longest(SimTime(self.now), |process, its_group| {
             is_own(process) || group.iter().chain(&joined).any(|group| Some(group.as_str()) == its_group)
         });
         let ms = (seconds * 1e3).round();
 
         // A program's true outage lies between what was seen and what was possible, so no bound in between is decided.
-        if let Some(unseen) = observer.translator.longest_unseen_wait(processes) {
-            let possible_ms = (unseen.seconds() * 1e3).round();
+        if let Some((possible_seconds, wait)) = unseen_wait {
+            let possible_ms = (possible_seconds * 1e3).round();
             let may_exceed = bounds.high.is_some_and(|high| ms <= high && high < possible_ms);
             let may_reach = bounds.low.is_some_and(|low| ms < low && low <= possible_ms);
             if may_exceed || may_reach {
-                let name = self.name();
-                return self.missing(|| {
-                    let wait = unseen.describe(name, observer.origin);
-                    format!("longest outage unknown: requests show {seconds:.1} s, but {wait}")
-                });
+                return self
+                    .missing(|| format!("longest outage unknown: requests show {seconds:.1} s, but {wait}"));
             }
         }
 
@@ -211,7 +224,9 @@ impl<'a> Evaluator<'a> {
         let name = self.name();
         if matches!(self.condition.subject, Subject::Group(_)) {
             let group = scenario.cluster.qualify(name);
-            if !self.runner.observer.translator.groups(|_| true).contains(&group) {
+            let has_joined =
+                |client: &Client| self.runner.observer.facts(&client.name).groups.contains(&group);
+            if !scenario.programs().any(|(client, _)| has_joined(client)) {
                 self.check_own_members()?;
             }
             return Some((Vec::new(), Some(group)));
@@ -228,7 +243,7 @@ impl<'a> Evaluator<'a> {
         };
         let processes = if client.name == name { client.processes() } else { vec![name.to_owned()] };
         let is_program = matches!(client.kind.declared(), ClientKind::Program(_));
-        if is_program && !self.runner.observer.translator.has_traffic(&processes) {
+        if is_program && !self.runner.observer.facts(name).has_traffic {
             return self
                 .missing(|| format!("longest outage unknown: {name} has sent no Produce or Fetch request"));
         }

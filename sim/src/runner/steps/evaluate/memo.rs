@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use checkers::program::ReactionWatch;
 use scenario::condition::Figure;
 
 use super::group::Lag;
 use super::log_scan::LogScan;
 use super::{GroupSnapshot, GroupUnavailable};
 use crate::observer::latency::RankedLatencies;
+use crate::runner::addons::ReactionMemo;
 
 /// A memo starts empty. The `Watch` that owns one clears each part whose input has changed.
 #[derive(Clone, Default)]
@@ -26,7 +26,7 @@ pub(super) struct Memo {
     /// Without a scan, the counts are those of the observer, which are complete at the end of a run.
     pub scan: Option<LogScan>,
     /// It counts the exits since the first evaluation, so it is never cleared.
-    pub reactions: Option<Box<ReactionWatch>>,
+    pub reactions: ReactionMemo,
     pub ranges: Vec<FigureRange>,
 }
 

@@ -14,7 +14,6 @@ mod memo;
 mod mirror;
 mod node;
 mod partition;
-mod reaction;
 mod view;
 mod watch;
 

@@ -49,7 +49,7 @@ impl Evaluator<'_> {
         member: &Member,
     ) -> Option<bool> {
         let runner = self.runner;
-        if kind.nodes == ReportingNodes::Kafka && runner.scenario.observed_nodes.is_none() {
+        if kind.nodes == ReportingNodes::Kafka && runner.addons.nodes.is_none() {
             return self.missing(|| format!("only Apache Kafka's nodes report {}", kind.name));
         }
 

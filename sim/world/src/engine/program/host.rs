@@ -1,18 +1,16 @@
-//! What a program needs from the machine that runs it: a supervisor, a directory and an environment.
+//! What a program needs from the machine that runs it: a launcher, a directory and an environment.
 //!
 //! A program runs only if the caller of the runner supplies a [`ProgramHost`], so a scenario file alone executes nothing.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use guest::protocol::SupervisorCommand;
+use guest::Launcher;
 use wire::security::Secret;
 use wire::sorted::SortedMap;
 
 use super::ProgramSpec;
 use super::leftovers::LeftoverFiles;
-
-/// The only argument with which the `highwater` executable becomes a supervisor process.
-pub const SUPERVISE_ARGUMENT: &str = "supervise";
 
 /// The variable that names a program's own directory, which survives its restarts.
 pub const DIR_VARIABLE: &str = "HIGHWATER_DIR";
@@ -85,9 +83,9 @@ fn usual_variables(bootstrap: &str) -> [(&str, &str); 5] {
 }
 
 /// The user's permission to run programs, with what they need from this machine. It is no part of a scenario file.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct ProgramHost {
-    pub supervisor: SupervisorCommand,
+    pub launcher: Arc<dyn Launcher>,
     /// The scenario's folder.
     pub working_dir: PathBuf,
     /// The caller's variables that locate executables and libraries, such as `PATH` and `PYTHONPATH`.
@@ -98,10 +96,16 @@ pub struct ProgramHost {
     pub leftovers: LeftoverFiles,
 }
 
+/// Two hosts are equal if a program cannot tell them apart.
+impl PartialEq for ProgramHost {
+    fn eq(&self, other: &ProgramHost) -> bool {
+        self.working_dir == other.working_dir && self.env == other.env && self.given == other.given
+    }
+}
+
 impl ProgramHost {
-    /// Reads the variables of this process. `highwater` is the executable that supervises programs, and `dir` is the
-    /// scenario's folder.
-    pub fn new(highwater: &Path, dir: &Path) -> ProgramHost {
+    /// Reads the variables of this process. `dir` is the scenario's folder.
+    pub fn new(launcher: Arc<dyn Launcher>, dir: &Path) -> ProgramHost {
         let value = |name: &str| std::env::var_os(name)?.into_string().ok();
         let paths = PATH_VARIABLES
             .iter()
@@ -109,10 +113,7 @@ impl ProgramHost {
         let versions = VERSION_VARIABLES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?)));
         ProgramHost {
             leftovers: LeftoverFiles::default(),
-            supervisor: SupervisorCommand {
-                executable: highwater.to_owned(),
-                args: vec![SUPERVISE_ARGUMENT.into()],
-            },
+            launcher,
             working_dir: real_path(dir),
             env: paths.chain(versions).collect(),
             given: SortedMap::new(),
@@ -123,6 +124,15 @@ impl ProgramHost {
     pub fn value_of(&self, name: &str) -> Option<String> {
         let given = self.given.get(name).map(|value| value.expose().to_owned());
         given.or_else(|| std::env::var_os(name)?.into_string().ok())
+    }
+
+    /// Returns every variable for which [`ProgramHost::value_of`] has a value.
+    pub fn values(&self) -> SortedMap<String, Secret> {
+        let own = std::env::vars_os()
+            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.to_str()?.into())));
+        let mut values = SortedMap::from_iter(own);
+        values.extend(self.given.clone());
+        values
     }
 
     /// Returns the directory in which a program starts. `dir` is relative to the scenario's folder.

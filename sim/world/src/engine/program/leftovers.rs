@@ -32,10 +32,3 @@ impl LeftoverFiles {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
-
-/// The list is an observation, and must not make two equal scenarios differ.
-impl PartialEq for LeftoverFiles {
-    fn eq(&self, _: &LeftoverFiles) -> bool {
-        true
-    }
-}

@@ -1,13 +1,13 @@
 //! Runs a user's program as a process of the world.
 //!
-//! A [`Supervisor`] executes the program in slices of virtual time. To the event loop, the program is a process with a
+//! The program is a [`Guest`], which runs in slices of virtual time. To the event loop, the program is a process with a
 //! deadline, so the path of a frame has no branch for it:
 //!
 //! 1. An input is only queued, which makes the deadline due.
 //! 2. At the deadline, a slice runs with all queued inputs. The new deadline is the slice's end.
 //! 3. At the slice's end its outputs take effect. A program that is killed before has sent and printed nothing of them.
 //!
-//! A [function] has the same slices, without a supervisor. A [node] of Apache Kafka is a program too.
+//! A [function] has the same slices, but runs in this process. A [node] of Apache Kafka is a program too.
 
 mod broker_addresses;
 mod buffers;
@@ -29,10 +29,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use broker_core::disk::{DiskError, Ticket};
+use guest::Guest;
 use guest::protocol::{
     self, ExitStatus, Input, Launch, NodeFiles, Output, Resume, ThreadDelays, UnlistedName,
 };
-use supervisor::Supervisor;
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
@@ -50,7 +50,7 @@ use crate::rng::derive_seed;
 use crate::time::WALL_EPOCH_MS;
 use crate::{ProcId, ProgramEvent, SimEventKind, SimTime, WorldError};
 use function::{Function, RunningFunction};
-pub use host::{DIR_VARIABLE, INSTANCE_VARIABLE, ProgramHost, SUPERVISE_ARGUMENT};
+pub use host::{DIR_VARIABLE, INSTANCE_VARIABLE, ProgramHost};
 use sockets::Sockets;
 
 /// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
@@ -200,7 +200,7 @@ pub(super) enum QueuedInput {
 }
 
 enum Executor {
-    Supervisor(Supervisor),
+    Guest(Box<dyn Guest>),
     Function(RunningFunction),
 }
 
@@ -320,7 +320,7 @@ impl World {
             trace: self.traced_calls.is_some(),
             node: spec.options.node.clone(),
         };
-        Ok(Executor::Supervisor(Supervisor::start(&spec.host().supervisor, &launch)?))
+        Ok(Executor::Guest(spec.host().launcher.launch(&launch)?))
     }
 
     fn prepare_state_dir(&mut self, p: u32, options: &LaunchOptions) -> std::io::Result<Arc<StateDir>> {
@@ -371,7 +371,7 @@ impl World {
         }
         let resume = Resume { monotonic: now.0, wall, inputs, write_limit, processor_budget };
         let slice = match &mut program.executor {
-            Executor::Supervisor(supervisor) => supervisor.resume(&resume)?,
+            Executor::Guest(guest) => guest.resume(&resume)?,
             Executor::Function(function) => function.resume(resume)?,
         };
         program.slice_end = SimTime(slice.end).max(now);
@@ -394,7 +394,7 @@ impl World {
         result
     }
 
-    /// Converts the queued inputs for the supervisor, after the host names if they have changed.
+    /// Converts the queued inputs for the guest, after the host names if they have changed.
     fn take_program_inputs(&mut self, p: u32) -> Result<Vec<Input>, ProgramError> {
         let generation = Some(self.net.names_generation());
         let program = self.program(p).expect("only a running program has a deadline");
