@@ -81,7 +81,7 @@ fn rule(id: &str, check: &Check) -> Value {
         ),
         _ if is_warning => (
             format!("A program has the risky habit {id}"),
-            "The run passed, but another fault can break the guarantee. docs/programs.md lists the warnings.",
+            "The run passed, but another fault can break the guarantee. The message says how.",
         ),
         Some((title, help)) => (title.to_owned(), help),
         None => (

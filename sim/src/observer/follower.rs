@@ -177,6 +177,7 @@ impl Observer {
         assert_eq!(following.cluster, self.selected, "the findings belong to the add-on's cluster");
         let Judgement { findings, unchecked, duplicated } = following.follower.judge(self, at);
         self.following = Some(following);
+        self.assert_nothing_is_excused(&findings);
 
         for process in self.roles.iter().flatten() {
             if let (Role::Client(role), Some(copies)) = (process.role, duplicated.get(&process.name)) {
@@ -188,6 +189,19 @@ impl Observer {
         self.checkers.findings.extend(findings);
         self.add_finding_entries(at, first_new);
         unchecked
+    }
+
+    /// The add-on words the violations that the checkers have found about its clients, and must not change their verdict.
+    fn assert_nothing_is_excused(&self, worded: &[Finding]) {
+        let losses = self.checkers.awaiting_advice().map(|(violation, exemption, ..)| (violation, exemption));
+        for (violation, exemption) in losses.chain(self.checkers.witnessed_violations()) {
+            let verdict = (violation.checker, exemption.map(|exemption| exemption.kind));
+            assert!(
+                worded.iter().any(|it| (it.violation.checker, it.exemption_kind) == verdict),
+                "an add-on has dropped or excused a finding: {}",
+                violation.text
+            );
+        }
     }
 
     /// Takes the follower out, so that it can change while it reads the whole run.

@@ -144,6 +144,17 @@ def test_the_dead_letter_of_an_invalid_input_must_not_be_lost(check: Check) -> N
     assert test["last"]["faults"] == ["kill-after-commit"]
 
 
+def test_a_state_may_come_with_declared_dead_letters(check: Check) -> None:
+    options = f"""--to totals --same-state --value '{{"amount":{{number}},"id":"{{message}}","key":"{{key}}"}}' {KILL}"""
+    code = "send('orders-dlq') if key == b'k0' else send('totals', [n])"
+    assert "--invalid" in check(1, options, code)["last"]["why"]
+    assert check(0, f"{options} --invalid k0", code)["same_state"] == 1
+
+
+def test_a_dead_letter_beyond_the_first_run_must_be_declared_too(check: Check) -> None:
+    assert "--invalid" in check(1, "--to a --faults restart", "send('orders-dlq' if n == 70 else 'a')")["last"]["why"]
+
+
 def test_same_state(check: Check) -> None:
     options = f"""--to totals --same-state --value '{{"amount":{{number}}}}' {KILL}"""
     assert check(0, options, "send('totals')")["same_state"] == 1

@@ -29,6 +29,8 @@ const NOT_FOUND_LINES: usize = 12;
 /// The output of one process in one run.
 pub const MAX_OUTPUT_LINES: u64 = 500_000;
 pub const MAX_OUTPUT_BYTES: u64 = 64 << 20;
+/// A short time to catch up must not end the run while a fault still keeps the program from connecting.
+const MIN_TIME_TO_CONNECT: Nanos = Nanos::from_secs(60);
 /// The consecutive crashes from which a program counts as being in a loop at the end of a run.
 const CRASH_LOOP: u32 = 3;
 /// The number of refused addresses that a message names.
@@ -137,7 +139,7 @@ impl ProgramHealth {
         let mut health = ProgramHealth {
             dependencies: Dependencies::new(scenario),
             nodes,
-            time_to_connect: Nanos(scenario.finally.catch_up_time().0),
+            time_to_connect: Nanos(scenario.finally.catch_up_time().0).max(MIN_TIME_TO_CONNECT),
             ..ProgramHealth::default()
         };
         for (client, program) in scenario.programs() {

@@ -108,7 +108,8 @@ impl ServiceFault {
 
     /// Returns true if it does not wait until the program works.
     pub fn begins_at_start(&self) -> bool {
-        self.kind == ServiceFaultKind::KillAtStart || self.outcome == Outcome::LateJoin
+        matches!(self.kind, ServiceFaultKind::KillAtStart | ServiceFaultKind::StartInOutage)
+            || self.outcome == Outcome::LateJoin
     }
 
     /// Returns the other kinds that show the same mistakes. A team that skips or accepts one of them means this too.
@@ -116,7 +117,9 @@ impl ServiceFault {
         use ServiceFaultKind::*;
         match (self.kind, &self.target) {
             (LongOutage, Target::Writes(_)) => &[KillInOutage, RejectedWrite, Disconnect],
-            (BrokerOutage | ControllerOutage, _) => &[BrokerKill, LeaderChange, LeaderLoss],
+            (BrokerOutage, _) => &[BrokerKill, LeaderChange, LeaderLoss],
+            (StartInOutage, Target::Brokers) => &[Disconnect],
+            (StartInOutage, _) => &[DependencyDisconnect],
             (Rebalance, Target::Writes(_)) => &[KillInOutage],
             (SlowRetry, _) if self.outcome == Outcome::PartitionUnavailable => &[KillInOutage],
             (Rebalance, Target::Calls(_)) => &[StubError],

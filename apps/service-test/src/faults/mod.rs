@@ -72,7 +72,7 @@ pub enum ServiceFaultKind {
     Rebalance,
     /// A commit fails, or its response is lost
     FailedCommit,
-    /// The program gets SIGTERM, and is started again
+    /// The program gets SIGTERM, after 10 s SIGKILL, and is started again
     Restart,
     /// The program is paused for 50 s, longer than its session
     Pause,
@@ -114,6 +114,8 @@ pub enum ServiceFaultKind {
     BrokerOutage,
     /// The controller is killed, restarted or cut off; in a search, it also loses power or is paused
     ControllerOutage,
+    /// The program starts while it cannot reach the brokers or a dependency
+    StartInOutage,
     /// Search: the program is killed just before or after a write to a file or to its output
     KillAtWrite,
     /// Search: the program is killed just before or after a request
@@ -167,6 +169,7 @@ impl ServiceFaultKind {
         let is_long = matches!(
             self,
             Disconnect
+                | StartInOutage
                 | DependencyDisconnect
                 | DependencyPause
                 | LongOutage

@@ -105,7 +105,7 @@ const SERVICE_ROWS: &[Row] = &[
     // Topics. A program can commit past a held result only if it has later inputs at hand, as in a batch.
     row(Kind::KillInOutage, Writes, PartitionUnavailable).lasts(SHORT).then(Ending::Kill).search_only(),
     row(Kind::KillInOutage, Writes, PartitionUnavailable).in_batch().lasts(UntilCommitted).then(Ending::Kill),
-    row(Kind::StopInOutage, Writes, PartitionUnavailable).lasts(A_MOMENT).then(Ending::Stop).first_only(),
+    row(Kind::StopInOutage, Writes, PartitionUnavailable).in_batch().lasts(A_MOMENT).then(Ending::Stop).first_only(),
     row(Kind::RejectedWrite, Writes, Error(ErrorCode::UNKNOWN_SERVER_ERROR)),
     row(Kind::LostAck, Writes, LostResponse),
     row(Kind::LostAck, Writes, LostResponse).lasts(Times(2)),
@@ -190,6 +190,8 @@ const SERVICE_ROWS: &[Row] = &[
 
     // The program and its input.
     row(Kind::Restart, Program, Restart),
+    row(Kind::StartInOutage, Brokers, Unreachable).lasts(PAST_TIMEOUTS),
+    row(Kind::StartInOutage, Dependencies, Unreachable).lasts(PAST_TIMEOUTS),
     row(Kind::Pause, Work, Pause),
     row(Kind::Pause, Offsets, Pause).search_only(),
     row(Kind::SecondInstance, Program, SecondInstance),

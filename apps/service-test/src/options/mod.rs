@@ -205,6 +205,10 @@ impl Options {
         self.from.iter().map(|(Source::Topic(name) | Source::Requests(name))| name.as_str())
     }
 
+    pub fn allows_loss(&self) -> bool {
+        self.guarantee == "at_most_once"
+    }
+
     pub fn forbids_duplicates(&self) -> bool {
         self.guarantee != "at_least_once"
     }

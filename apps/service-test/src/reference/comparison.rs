@@ -357,11 +357,18 @@ impl Comparison {
     fn has_counts(&self, seen: &Seen, stated: &Setup, models: &[Model]) -> Option<bool> {
         let InputOutcome { producer, number, .. } = &seen.outcome;
         let source = self.producers[producer].source_index;
+        if seen.is_dead_letter {
+            // Only a run without faults can show that it is due to a fault.
+            return Some(
+                models[source].has_seen(producer, *number) || self.usual_counts(seen) == Some(&seen.counts),
+            );
+        }
+
         let is_stated = match &stated.observed.expected {
             Expected::Results(own) => own[source].has_seen(producer, *number),
             _ => true,
         };
-        if is_stated || seen.is_dead_letter || models[source].is_uniform() {
+        if is_stated || models[source].is_uniform() {
             return Some(true);
         }
 
@@ -377,7 +384,7 @@ impl Comparison {
         let is_exact = !models[source].count_varies;
         let has_too_few = is_less(&different, &usual) && (is_exact || different.is_empty());
         let has_too_many = is_exact && !usual.is_empty() && is_less(&usual, &seen.counts);
-        let forbids_loss = stated.options.guarantee != "at_most_once";
+        let forbids_loss = !stated.options.allows_loss();
         Some(!(has_too_few && forbids_loss || has_too_many && stated.options.forbids_duplicates()))
     }
 }
@@ -427,8 +434,12 @@ mod tests {
         Outcomes { inputs: (0..count).map(input).collect(), places, ..Outcomes::default() }
     }
 
-    /// Returns the first doubt about a run of 1,000 inputs, after a first run of 100.
     fn doubt(usual: impl Fn(u32) -> Result, run: impl Fn(u32) -> Result) -> Option<(Aspect, u32, bool)> {
+        doubts(usual, run).into_iter().next()
+    }
+
+    /// Returns the doubts about a run of 1,000 inputs, after a first run of 100.
+    fn doubts(usual: impl Fn(u32) -> Result, run: impl Fn(u32) -> Result) -> Vec<(Aspect, u32, bool)> {
         let mut setup = setup("--from a --to b").unwrap();
         let first = outcomes(100, usual);
         let sample = model::sample(&first, "a", &setup.places());
@@ -439,7 +450,7 @@ mod tests {
         setup.observed.usual = Arc::new(Usual { places: comparison.used_places(), ..Usual::default() });
 
         let doubts = comparison.doubts(&setup, &outcomes(1000, run), &models);
-        doubts.into_iter().next().map(|doubt| (doubt.aspect, doubt.number, doubt.differs))
+        doubts.into_iter().map(|doubt| (doubt.aspect, doubt.number, doubt.differs)).collect()
     }
 
     fn field(name: &str) -> Aspect {
@@ -464,8 +475,19 @@ mod tests {
                 (if number % 5 == 0 || broken.contains(&number) { "dlq" } else { "b" }, String::new())
             }
         };
-        assert_eq!(doubt(broken_in(0..0), broken_in(300..900)), None);
-        assert_eq!(doubt(broken_in(0..0), broken_in(300..1000)), Some((Aspect::Route, 999, true)));
+        let of_routes = |run| doubts(broken_in(0..0), run).into_iter().find(|doubt| doubt.0 == Aspect::Route);
+        assert_eq!(of_routes(broken_in(300..900)), None);
+        assert_eq!(of_routes(broken_in(300..1000)), Some((Aspect::Route, 999, true)));
+    }
+
+    #[test]
+    fn a_dead_letter_of_a_later_input_needs_a_run_without_faults() {
+        let dead_at = |odd: u32| {
+            move |number| (if number % 5 == 0 || number == odd { "dlq" } else { "b" }, String::new())
+        };
+        assert_eq!(doubt(dead_at(0), dead_at(0)), None);
+        assert_eq!(doubt(dead_at(0), dead_at(51)), None);
+        assert_eq!(doubt(dead_at(0), dead_at(701)), Some((Aspect::Counts, 701, true)));
     }
 
     #[test]

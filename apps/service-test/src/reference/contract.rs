@@ -23,7 +23,10 @@ pub fn undeclared_dead_letters(run: &Run) -> Option<String> {
     let options = &run.setup.options;
     let outcomes = run.outcomes();
     let topic_of = |input: &InputOutcome| place_with_role(outcomes, input, PlaceRole::DeadLetters).cloned();
-    let handled = |input: &&InputOutcome| has_result(run, input) || topic_of(input).is_some();
+    // The results of an aggregate name no input.
+    let is_aggregated = |input: &InputOutcome| options.same_state && input.is_fetched;
+    let handled =
+        |input: &&InputOutcome| has_result(run, input) || is_aggregated(input) || topic_of(input).is_some();
 
     for source in options.sources() {
         let inputs = outcomes.inputs.iter().filter(|input| input.source == source);

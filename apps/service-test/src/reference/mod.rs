@@ -201,6 +201,9 @@ impl Reference {
             // The further inputs push out results that the first run has left in a buffer.
             let count = self.count + self.count / 4 + self.setup.inputs_in(2.0);
             let run = self.observe(executor, Some(count), true)?.passed()?;
+            if let Some(reason) = contract::undeclared_dead_letters(&run) {
+                return Err(Stop::failed(run.reject(reason)));
+            }
             self.require_results(executor, &run)?;
             second = Some(run);
         }
@@ -232,18 +235,23 @@ impl Reference {
 
     /// Fails if an input of a run without faults has no result.
     fn require_results(&mut self, executor: &Executor, run: &Run) -> Result<(), Stop> {
+        let lacks_result =
+            |samples: &[Sample]| samples.iter().flat_map(Sample::values).any(|it| *it == Fate::NoResult);
         let samples = self.samples(run);
-        if !samples.iter().flat_map(Sample::values).any(|fate| *fate == Fate::NoResult) {
+        if !lacks_result(&samples) {
             return Ok(());
         }
 
         // The models allow the several results that other inputs may have.
         let models = samples.iter().map(|sample| Model::new(sample, &Sample::new())).collect();
         let mut judged = self.judge(executor, run, Expected::Results(models))?;
-        match contract::undeclared_filter(&judged) {
-            // At most once allows a fault to lose an input, but not the program to drop it by itself.
-            Some(reason) if judged.has_passed() => return Err(Stop::failed(judged.reject(reason))),
-            advice => judged.help = advice,
+        judged.help = contract::undeclared_filter(&judged);
+
+        // At most once lets a fault lose an input, but not the program by itself.
+        if judged.has_passed() && self.setup.options.allows_loss() && lacks_result(&self.samples(&judged)) {
+            let reason =
+                "an input has no result, and the guarantee allows that only after a fault".to_owned();
+            return Err(Stop::failed(judged.reject(reason)));
         }
         judged.passed().map(drop)
     }

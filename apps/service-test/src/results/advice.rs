@@ -4,6 +4,7 @@ use account::{PlaceRole, Verdict};
 use search::sweep::summary::failure_reason;
 
 use crate::faults::ServiceFaultKind;
+use crate::options::part::Sink;
 use crate::runs::Run;
 use crate::setup::Setup;
 
@@ -68,7 +69,7 @@ pub fn advice(run: &Run) -> Vec<String> {
     advice
 }
 
-/// Returns advice if a run has failed only in a circumstance that the service may never meet.
+/// Returns advice if a run has failed only in a circumstance that the service may never meet, or cannot survive.
 fn advice_on_design(run: &Run) -> Option<&'static str> {
     match Vec::from_iter(run.kinds())[..] {
         [ServiceFaultKind::SecondInstance] => Some(
@@ -77,6 +78,9 @@ fn advice_on_design(run: &Run) -> Option<&'static str> {
         [ServiceFaultKind::OffsetGaps] if run.setup.options.same_state => {
             Some("If the state holds offsets, leave them out of it, or add --skip offset-gaps.")
         }
+        [ServiceFaultKind::KillAtWrite] if run.setup.options.to.contains(&Sink::Stdout) => Some(
+            "No program can print a result and commit its offset in one step. To allow that, add --skip kill-at-write.",
+        ),
         _ => None,
     }
 }

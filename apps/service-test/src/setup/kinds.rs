@@ -31,7 +31,10 @@ impl Setup {
                 }
             }
         }
-        if let Some(kind) = self.options.added.iter().find(|kind| self.skips(**kind)) {
+        let is_skipped = |kind: &&ServiceFaultKind| {
+            self.skips(**kind) || kind.is_named() && rows_of(**kind).all(|row| self.skips_all_of(row))
+        };
+        if let Some(kind) = self.options.added.iter().find(is_skipped) {
             return Err(OptionsError::AddedAndSkipped(*kind));
         }
 
@@ -63,6 +66,11 @@ impl Setup {
     /// Returns true if `--skip` names a kind that this fault resembles.
     pub fn skips_like(&self, fault: &ServiceFault) -> bool {
         fault.resembles().iter().any(|kind| self.options.skipped.contains(kind))
+    }
+
+    fn skips_all_of(&self, row: &Row) -> bool {
+        let targets = self.targets(row.class);
+        !targets.is_empty() && targets.into_iter().all(|target| self.skips_like(&row.at(target)))
     }
 
     /// Returns true if a row is meant for this kind of service and cluster.
@@ -194,13 +202,14 @@ impl ServiceFaultKind {
         use ServiceFaultKind::*;
         let options = &*setup.options;
         // A program without input would do its work again after a restart.
-        let needs_input = self.kills_program() || matches!(self, LongOutage | StopAtRequest | PauseAtRequest);
+        let needs_input = self.kills_program()
+            || matches!(self, LongOutage | StartInOutage | StopAtRequest | PauseAtRequest);
         match self {
             _ if options.is_live && self > RollingRestart => Some("the simulator, which --live rules out"),
             AbortedInput | Backlog | Tombstone if options.same_state => {
                 Some("other inputs, which --same-state rules out")
             }
-            KillAtStart if options.warms_up => Some("a start without --warm-up"),
+            KillAtStart | StartInOutage if options.warms_up => Some("a start without --warm-up"),
             SecondInstance if options.instances > 1 => Some("--instances 1"),
             BrokerDown | LeaderChange if !options.has_delivery() => Some("--from TOPIC or --to TOPIC"),
             SecondInstance if !options.has_input() => Some(NEEDS_INPUT),

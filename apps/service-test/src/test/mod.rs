@@ -251,7 +251,7 @@ impl Schedule {
             || self.shard.is_some()
             || options.is_live
             || !options.exclusions.is_empty()
-            || options.chosen.iter().any(|kind| !kind.is_named())
+            || options.chosen.iter().chain(&options.added).any(|kind| !kind.is_named())
             || setup.named_kinds().is_empty()
     }
 

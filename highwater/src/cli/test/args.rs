@@ -113,6 +113,8 @@ pub struct TestArgs {
     #[arg(long, value_name = "TOPIC", requires = "source", help_heading = "Checks")]
     pub dead_letters: Vec<String>,
     /// The program's time to catch up after the last fault, in virtual time [default: 60s, or more if its results come late]
+    ///
+    /// After a long outage it gets six minutes more, because it may be in a long pause between retries.
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Checks")]
     pub within: Option<f64>,
     /// Fail even for a crash from which the program recovers, if all faults of the run are retriable

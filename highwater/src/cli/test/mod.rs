@@ -161,6 +161,8 @@ fn merge(args: &TestArgs, test: &mut Test, progress: &mut Progress<'_>) -> Resul
     // Another release writes another scenario for the same options, so only the contract can be compared.
     if let Some(fingerprint) = search::sweep::merge::foreign_fingerprint(&args.merge, &record::build()) {
         test.plan.fingerprint = fingerprint;
+        let note = "Another build has written these lines, so their command and options could not be compared with yours.";
+        test.results.notes.push(note.to_owned());
     }
     for (line, record) in merge::read(&test.plan, &test.setup.promise(), &args.merge)? {
         test.add(&line, record, progress)?;

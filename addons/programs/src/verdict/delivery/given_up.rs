@@ -60,11 +60,12 @@ impl Case<'_> {
             Answer::Error { at, error } => (at, !error.retriable()),
             _ => (attempt.act.at, false),
         };
+        let has_gone_on = self.end_soon_after(Act { at: failed_at, ..attempt.act }).is_none();
         match self.end_before_stop(attempt.act.run) {
-            Some(end) if end.exit_code.is_none() => false,
-            Some(end) if end.exit_code == Some(0) && run.asked_to_stop.is_none() => true,
-            Some(_) => is_rejected,
-            None => is_rejected || self.end_soon_after(Act { at: failed_at, ..attempt.act }).is_none(),
+            // During an outage, a library can retry for minutes without a request that shows it.
+            Some(end) if end.exit_code.is_none() => is_rejected && has_gone_on,
+            Some(_) => is_rejected || run.asked_to_stop.is_none(),
+            None => is_rejected || has_gone_on,
         }
     }
 }

@@ -726,6 +726,8 @@ fn a_producer_must_repeat_a_failed_write_unless_it_is_ended_while_it_retries() {
         ("send b; send a INVALID_RECORD; exit 1; start", true),
         ("send b; send a NOT_ENOUGH_REPLICAS", true),
         ("send b; send a NOT_ENOUGH_REPLICAS; exit 0", true),
+        ("send b; send a NOT_ENOUGH_REPLICAS; exit 1; start", true),
+        ("send a INVALID_RECORD; wait 20; send b; kill", true),
         ("send a INVALID_RECORD; send b; send a", false),
         ("send a INVALID_RECORD; send b; after 15 send a", false),
         ("send b; send a INVALID_RECORD; kill", false),
