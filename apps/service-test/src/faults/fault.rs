@@ -120,6 +120,7 @@ impl ServiceFault {
             (BrokerOutage, _) => &[BrokerKill, LeaderChange, LeaderLoss],
             (StartInOutage, Target::Brokers) => &[Disconnect],
             (StartInOutage, _) => &[DependencyDisconnect],
+            (Backlog, Target::Writes(_)) => &[LongOutage, KillInOutage, RejectedWrite, Disconnect],
             (Rebalance, Target::Writes(_)) => &[KillInOutage],
             (SlowRetry, _) if self.outcome == Outcome::PartitionUnavailable => &[KillInOutage],
             (Rebalance, Target::Calls(_)) => &[StubError],
@@ -152,8 +153,12 @@ impl ServiceFault {
             Ending::Stop => ", and then the program gets SIGTERM",
             Ending::Rebalance => ", and on through a rebalance",
         };
-        let batch = if self.in_batch { "in a batch of inputs, " } else { "" };
-        format!("{batch}{}{extent}{ending}", self.event())
+        let occasion = match self.kind {
+            ServiceFaultKind::Backlog if self.target.is_request() => "during a backlog, ",
+            _ if self.in_batch => "in a batch of inputs, ",
+            _ => "",
+        };
+        format!("{occasion}{}{extent}{ending}", self.event())
     }
 
     fn event(&self) -> String {

@@ -80,7 +80,7 @@ pub enum ServiceFaultKind {
     KillAtStart,
     /// The input is written in transactions, of which some abort
     AbortedInput,
-    /// 600 inputs arrive at once
+    /// 600 inputs arrive at once; for a program that batches its writes, also while those fail
     Backlog,
     /// The program reaches no broker for 35 s
     Disconnect,

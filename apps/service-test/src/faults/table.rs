@@ -27,6 +27,8 @@ use Class::*;
 const SHORT: Extent = Seconds(7);
 /// Outlasts the usual timeouts of requests, drivers and pools.
 const PAST_TIMEOUTS: Extent = Seconds(35);
+/// Outlasts most of the time limits that programs set themselves, but not the usual timeouts of their libraries.
+pub const BEFORE_TIMEOUTS: Extent = Seconds(25);
 const A_MOMENT: Extent = BetweenMs(200, 1500);
 /// Outlasts the session that a test gives to the members of a share group.
 const SHARE_SESSION: Extent = Seconds(11);
@@ -80,6 +82,8 @@ pub enum Only {
     ShareGroups,
     WithoutShareGroups,
     SeveralInstances,
+    /// Those in a consumer group, or that assign their partitions themselves.
+    Consumers,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -115,6 +119,7 @@ const SERVICE_ROWS: &[Row] = &[
     row(Kind::SlowRetry, Writes, FailsInFlight).lasts(Times(2)),
     row(Kind::SlowRetry, Writes, FailsInFlight).lasts(Times(3)).first_only(),
     row(Kind::SlowRetry, Writes, PartitionUnavailable).lasts(SHORT).in_batch(),
+    row(Kind::SlowRetry, Writes, PartitionUnavailable).lasts(BEFORE_TIMEOUTS).in_batch().first_only(),
     row(Kind::LeaderLoss, Writes, LeaderLoss).lasts(SHORT),
 
     // Groups. The requests of a share group cannot get errors.
@@ -199,6 +204,8 @@ const SERVICE_ROWS: &[Row] = &[
     row(Kind::IdleInput, InputWrites, Held).lasts(BetweenMs(2000, MAX_IDLE_SECONDS * 1000)),
     row(Kind::Backlog, Input, Backlog),
     row(Kind::Backlog, Input, Backlog).lasts(LASTING_BACKLOG).search_only(),
+    // A queue of results overflows only while it cannot be emptied.
+    row(Kind::Backlog, Writes, PartitionUnavailable).lasts(LASTING_BACKLOG).search_only().only(Only::Consumers),
     row(Kind::AbortedInput, Input, AbortedTransactions).lasts(Seconds(3)),
     row(Kind::OffsetGaps, Input, OffsetGaps),
     row(Kind::Tombstone, Input, Tombstone),

@@ -19,7 +19,7 @@ use crate::faults::ServiceFaultKind;
 use crate::faults::episode::Episode;
 use crate::faults::fault::{Ending, Extent, ServiceFault};
 use crate::faults::outcome::Outcome;
-use crate::faults::table::{InGate, LASTING_BACKLOG, Row, rows_of};
+use crate::faults::table::{BEFORE_TIMEOUTS, InGate, LASTING_BACKLOG, Row, rows_of};
 use crate::faults::target::Target;
 use crate::setup::Setup;
 use crate::setup::model::Model;
@@ -73,6 +73,7 @@ fn family(check: &Episode) -> Family {
         kind if kind.runs_apart() => Family::Apart,
         _ if check.faults.iter().any(|fault| fault.extent == Extent::UntilGivenUp) => Family::UntilGivenUp,
         _ if !check.is_retriable() => Family::NotRetriable,
+        _ if check.faults[0].extent == BEFORE_TIMEOUTS => Family::Long,
         LeaderLoss | LostAck | SlowRetry | Rebalance | Backlog | AbortedInput | OffsetGaps | LateDbCommit => {
             Family::Busy
         }
@@ -145,7 +146,12 @@ fn shows_early_commits(setup: &Setup) -> bool {
 }
 
 /// Returns a costlier form of a check that has passed, if the program has shown a sign that it would fail under that.
-pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> Option<Episode> {
+pub fn escalation(
+    setup: &Setup,
+    check: &Episode,
+    outcome: &EpisodeOutcome,
+    run: &RunTrace,
+) -> Option<Episode> {
     let mut next = check.clone();
     let fault = &mut next.faults[0];
     if outcome.needs_kill {
@@ -160,7 +166,19 @@ pub fn escalation(check: &Episode, outcome: &EpisodeOutcome, run: &RunTrace) -> 
     if fault.outcome == Outcome::SecondInstance && !run.crashes.is_empty() {
         fault.outcome = Outcome::Replacement;
     }
+    if next == *check && check.faults[0].outcome == Outcome::Backlog {
+        next.faults = vec![overflow(setup, outcome, run)?];
+    }
     (next != *check).then_some(next)
+}
+
+/// Returns a backlog in an outage, if the program has worked off a backlog with far fewer writes than inputs. It then
+/// queues its results, and that queue may have a limit.
+fn overflow(setup: &Setup, backlog: &EpisodeOutcome, run: &RunTrace) -> Option<ServiceFault> {
+    let fault =
+        setup.faults_of(ServiceFaultKind::Backlog).into_iter().find(|fault| fault.target.is_request())?;
+    let writes = setup.chances(&fault, &run.calls).into_iter().filter(|at| backlog.seconds.contains(at));
+    (writes.count() < setup.backlog_count() as usize / 2).then_some(fault)
 }
 
 /// Returns false if the runs without faults have shown that the program makes no request which a check could hit.

@@ -135,7 +135,7 @@ impl FaultWriter<'_> {
             Outcome::LeaderLoss => self.lose_leader(name, victim),
             Outcome::FailsInFlight => self.fail_in_flight(fault, name),
             Outcome::LateJoin => self.join_late(),
-            Outcome::Backlog => {
+            _ if fault.kind == ServiceFaultKind::Backlog => {
                 for index in 0..self.setup.options.from.len() {
                     self.push(Action::Start(numbered(BACKLOG, index).into()));
                 }

@@ -79,6 +79,7 @@ impl Setup {
             None => true,
             Some(Only::ShareGroups) => self.has_share_group(),
             Some(Only::WithoutShareGroups) => !self.has_share_group(),
+            Some(Only::Consumers) => self.options.consumes() && !self.has_share_group(),
             Some(Only::SeveralInstances) => self.instances > 1,
         };
         // Only the simulator sees how a program reacts, and only by its inputs.

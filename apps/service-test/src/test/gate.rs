@@ -190,7 +190,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         for ((check, outcome), doubt) in
             batch.checks.iter().zip(&trace.outcomes).zip(gate::doubts(&trace.outcomes, run.starts()))
         {
-            if let Some(next) = gate::escalation(check, outcome, &trace) {
+            if let Some(next) = gate::escalation(&self.session.test.setup, check, outcome, &trace) {
                 alone.push(next);
                 continue;
             }
@@ -213,7 +213,7 @@ impl<'a, 'b> Gate<'a, 'b> {
         let run = self.session.confirm(run)?;
         let trace = run.trace();
         if run.has_passed()
-            && let Some(next) = gate::escalation(check, &trace.outcomes[0], &trace)
+            && let Some(next) = gate::escalation(&self.session.test.setup, check, &trace.outcomes[0], &trace)
         {
             return Ok(self.batches(vec![vec![next]], true));
         }
