@@ -107,9 +107,12 @@ def test_each_sink_needs_results(check: Check) -> None:
     assert "nothing in --results" in check(1, "--to a --results true", "send('a')")["last"]["why"]
 
 
-@pytest.mark.parametrize("code", ["send(random.choice('ab'))", "for _ in range(random.randint(1, 3)): send('a')"])
-def test_chance_is_no_false_alarm(check: Check, code: str) -> None:
-    assert check(0, f"--to a {KILL}", code)["missing"] == 0
+@pytest.mark.parametrize(
+    ("sinks", "code"),
+    [("--to a --to b", "send(random.choice('ab'))"), ("--to a", "for _ in range(random.randint(1, 3)): send('a')")],
+)
+def test_chance_is_no_false_alarm(check: Check, sinks: str, code: str) -> None:
+    assert check(0, f"{sinks} {KILL}", code)["missing"] == 0
 
 
 @pytest.mark.parametrize(
@@ -118,7 +121,7 @@ def test_chance_is_no_false_alarm(check: Check, code: str) -> None:
 )
 def test_a_loss_without_faults_is_no_filter(check: Check, code: str) -> None:
     last = check(3, "--to a", code)["last"]
-    assert not last.get("faults") and "has no result" in last["why"]
+    assert not last.get("faults") and "--only REGEX" in last["why"]
 
 
 def test_starting_at_the_end_fails_unless_it_is_accepted(check: Check) -> None:

@@ -108,7 +108,8 @@ def test_a_tombstone_needs_no_result_and_deletes_the_state_of_no_input(gate: Gat
 
 def test_instances_with_one_id_fail_without_faults(gate: Gate) -> None:
     assert "shared-id" in findings(gate(3, "--instances 2", "shared-transactions"))
-    assert "shared-id" in findings(gate(3, "--instances 2", "static-id"))
+    # These instances fence each other so fast that they never stop crashing.
+    assert "same group.instance.id" in gate(1, "--instances 2", "static-id")["runs"][0]["why"]
 
 
 def test_instances_that_do_the_same_work_get_a_warning(gate: Gate) -> None:

@@ -1,4 +1,4 @@
-"""A program has one deadline to recover, however often it exits. What it gives up for good is a finding."""
+"""A program has one deadline to recover, however often it exits. What it gives up in an outage is a finding."""
 
 import json
 import pathlib
@@ -44,6 +44,52 @@ for number in itertools.count():
         producer.produce("readings", failed.pop(0)[1].value())
     time.sleep(0.2)
 """
+# With the argument "faulty", each of these has the mistake that its test names.
+CONSUMER = SERVICE[: SERVICE.index("producer = ")].replace("exec(sys.argv[1])", 'is_faulty = sys.argv[1] == "faulty"')
+CONSUMER += SERVICE[SERVICE.index("consumer = ") : SERVICE.index("while True")]
+QUEUES = """
+producer = Producer({**kafka, "enable.idempotence": True, "queue.buffering.max.messages": 1000})
+while True:
+    if (order := consumer.poll(0.2)) and not order.error():
+        while not is_faulty and len(producer) == 1000:
+            producer.poll(1)
+        done = lambda error, _, order=order: os._exit(1) if error else consumer.store_offsets(order)
+        if len(producer) < 1000:
+            producer.produce("invoices", order.value(), partition=order.partition(), on_delivery=done)
+    producer.poll(0)
+"""
+HAS_TIME_LIMIT = """
+producer = Producer({**kafka, "enable.idempotence": True})
+while True:
+    batch = consumer.consume(100, 0.2)
+    end = time.time() + 15
+    for order in batch:
+        if not order.error() and not (is_faulty and time.time() > end):
+            producer.produce("invoices", order.value(), on_delivery=lambda error, _: error and os._exit(1))
+            producer.flush()
+            consumer.store_offsets(order)
+"""
+CONNECTS_ONCE = """
+import http.server, os, sys
+from confluent_kafka import KafkaException, Producer
+
+producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})
+try:
+    is_connected = bool(producer.list_topics(timeout=5))
+except KafkaException:
+    is_connected = sys.argv[1] != "faulty"
+
+class Orders(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        order = self.rfile.read(int(self.headers["Content-Length"]))
+        if is_connected:
+            producer.produce("events", order, on_delivery=lambda error, _: error and os._exit(1))
+            producer.flush()
+        self.send_response(202 if is_connected else 503)
+        self.end_headers()
+
+http.server.HTTPServer(("", 8080), Orders).serve_forever()
+"""
 COPIES = "--from orders --to invoices --rate 2"
 Gate = Callable[..., dict[str, Any]]
 
@@ -70,7 +116,7 @@ def test_a_service_may_exit_for_as_long_as_within_allows(gate: Gate) -> None:
 
 def test_a_service_that_crashes_without_end_fails_although_it_has_done_its_work(gate: Gate) -> None:
     crashes_soon = "threading.Timer(9, os._exit, [1]).start()"
-    assert "crashes in a loop" in gate(1, f"{COPIES} --faults lost-ack --rate 0.4", crashes_soon)["runs"][0]["why"]
+    assert "crashes in a loop" in gate(1, f"{COPIES} --faults lost-ack", crashes_soon)["runs"][0]["why"]
 
 
 def test_a_producer_must_repeat_a_rejected_write_in_time(gate: Gate) -> None:
@@ -85,3 +131,22 @@ def test_an_outage_of_the_controller_shows_a_client_that_forgets_its_brokers(gat
     gate(0, options, "")
     [saved] = gate(3, options, "kafka['metadata.recovery.strategy'] = 'none'")["test"]["saved"]
     assert "issues/5301" in saved["library_bug"]
+
+
+@pytest.mark.parametrize(
+    ("source", "options", "details"),
+    [
+        pytest.param(CONSUMER + QUEUES, "--from orders --to invoices --faults backlog", "during a backlog", id="full-queue"),
+        pytest.param(CONSUMER + HAS_TIME_LIMIT, f"{COPIES} --faults slow-retry", "for 25 s", id="abandoned-batch"),
+        pytest.param(
+            CONNECTS_ONCE,
+            "--request 'POST :8080/orders' --to events --rate 2 --faults start-in-outage",
+            "is unreachable",
+            id="cached-failure",
+        ),
+    ],
+)
+def test_a_mistake_in_an_outage_fails_and_its_repair_passes(gate: Gate, source: str, options: str, details: str) -> None:
+    code = 1 if "--request" in options else 3
+    assert details in gate(code, options, "faulty", source)["test"]["saved"][0]["details"][0]
+    gate(0, options, "repaired", source)

@@ -12,23 +12,27 @@ pub fn separating(wanted: &[String], others: &[String]) -> Option<String> {
     // A whole member, such as `"key":"k0"`, says more than a word of it.
     let splits: [fn(char) -> bool; 2] = [|c| ",{}[]".contains(c), |c| !c.is_alphanumeric()];
     splits.into_iter().find_map(|is_separator| {
-        let parts = wanted.iter().take(MAX_EXAMPLES).flat_map(|value| value.split(is_separator));
-        let mut candidates = BTreeSet::from_iter(parts.map(str::trim).filter(|part| !part.is_empty()));
+        let parts_of = |value| BTreeSet::from_iter(str::split(value, is_separator).map(str::trim));
+        let wanted = Vec::from_iter(wanted.iter().map(|value| parts_of(value)));
+
+        let mut candidates = BTreeSet::from_iter(wanted.iter().take(MAX_EXAMPLES).flatten().copied());
         // A part that only one input has is its id.
-        candidates.retain(|part| wanted.iter().filter(|value| value.contains(part)).nth(1).is_some());
+        candidates.retain(|part| {
+            !part.is_empty() && wanted.iter().filter(|parts| parts.contains(part)).nth(1).is_some()
+        });
         candidates.retain(|part| !others.iter().any(|value| value.contains(part)));
-        cover(wanted, &candidates).map(|parts| alternation(&parts))
+        cover(&wanted, &candidates).map(|parts| alternation(&parts))
     })
 }
 
-/// Returns a few candidates of which each value contains one.
-fn cover<'a>(values: &[String], candidates: &BTreeSet<&'a str>) -> Option<Vec<&'a str>> {
-    let mut left = Vec::from_iter(values);
+/// Returns a few candidates of which each input has one.
+fn cover<'a>(inputs: &[BTreeSet<&'a str>], candidates: &BTreeSet<&'a str>) -> Option<Vec<&'a str>> {
+    let mut left = Vec::from_iter(inputs);
     let mut chosen = Vec::new();
     while let Some(next) = left.first() {
-        let reach = |part: &&&str| (left.iter().filter(|value| value.contains(**part)).count(), part.len());
-        let best = *candidates.iter().filter(|part| next.contains(**part)).max_by_key(reach)?;
-        left.retain(|value| !value.contains(best));
+        let reach = |part: &&&str| (left.iter().filter(|parts| parts.contains(**part)).count(), part.len());
+        let best = *candidates.intersection(next).max_by_key(reach)?;
+        left.retain(|parts| !parts.contains(best));
         chosen.push(best);
         if chosen.len() > MAX_ALTERNATIVES {
             return None;
@@ -74,6 +78,7 @@ mod tests {
     fn inputs_without_a_common_part_have_no_pattern() {
         assert_eq!(pattern(order, |n| n % 7 == 0), None);
         assert_eq!(pattern(order, |n| n == 50), None);
+        assert_eq!(pattern(order, |n| !(62..65).contains(&n)), None);
         assert_eq!(pattern(order, |_| false), None);
     }
 }

@@ -27,8 +27,8 @@ const RELAY_TIME: Duration = Duration::from_secs(7);
 const LONGEST_GATHERING: f64 = 5.0;
 /// A commit counts as early once its result has been missing for a second.
 const PROBE_SECONDS: f64 = 2.0;
-/// The time for which all brokers know that they are fenced.
-const ALL_FENCED: Duration = Duration::from_secs(2);
+/// The time in which all brokers reconnect, and learn that they are fenced.
+const ALL_FENCED: Duration = Duration::from_secs(5);
 
 const HEARTBEATS: &str = "heartbeats";
 const REBALANCE: &str = "rebalance";
