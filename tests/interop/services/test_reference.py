@@ -1,6 +1,5 @@
 """`highwater test` compares the values of fields and the routes of inputs with those of a run without faults."""
 
-import json
 import subprocess
 from collections.abc import Callable
 

@@ -81,12 +81,13 @@ def test_a_kill_between_two_writes_is_found_and_merged(search: Search, highwater
     assert (again.returncode, json.loads(again.stdout)["digest"]) == (3, first["digest"])
     assert "shop-0" in (tmp_path / f"billing-seed-{first['seed']}.log").read_text()
 
-    for shard in ("1", "2"):
+    for shard in (1, 2):
         lines = [json.loads(line) for line in (tmp_path / f"{shard}.jsonl").read_text().splitlines()]
         of_other_release = [json.dumps(line | {"build": "0.1.0", "of": "0" * 16}) + "\n" for line in lines]
         (tmp_path / f"old-{shard}.jsonl").write_text("".join(of_other_release))
     assert search(3, f"{options} --merge old-1.jsonl old-2.jsonl", NOTES_FIRST)["done"] == 4
-    other_test = highwater(*"test --from a --to b --seeds 1..4 --merge old-1.jsonl old-2.jsonl -- python3 billing.py".split())
+    other_contract = "--from a --to b --seeds 1..4 --merge old-1.jsonl old-2.jsonl"
+    other_test = highwater("test", *other_contract.split(), "--", "python3", "billing.py")
     assert other_test.returncode == 2 and 'describe "a to b' in other_test.stderr
 
     words = shlex.split(f"test --from orders --rate 2 {options} --merge 1.jsonl -- python3 billing.py")

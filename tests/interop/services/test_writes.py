@@ -218,3 +218,10 @@ def test_a_simulated_consumer_is_seen_to_read_what_a_program_has_aborted(
     done = highwater("run", "s.json", "--allow-programs", "--seed", "1", "--json")
     found = [(it["name"], it["reason"]) for it in json.loads(done.stdout)["violations"]]
     assert found == ([("G1a", "isolation.level=read_uncommitted")] if level == "read_uncommitted" else [])
+
+
+def test_many_retries_in_several_partitions_of_a_transaction_count_once(highwater: Highwater) -> None:
+    service = pathlib.Path(__file__).parents[3] / "scenarios" / "programs" / "python" / "no_rewind_fixed.py"
+    options = "--from orders --to invoices --guarantee exactly-once --faults leader-loss --jobs 1"
+    done = highwater("test", *options.split(), "--", "python3", service)
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -38,6 +38,7 @@ fn cover<'a>(inputs: &[BTreeSet<&'a str>], candidates: &BTreeSet<&'a str>) -> Op
             return None;
         }
     }
+    chosen.sort_by_key(|part| (part.len(), *part));
     (!chosen.is_empty()).then_some(chosen)
 }
 

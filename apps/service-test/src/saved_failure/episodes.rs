@@ -241,6 +241,9 @@ mod tests {
         let setup = setup("--from a --to b").unwrap();
         let text = saved(vec![setup.named_fault(ServiceFaultKind::LostAck, 0)], &setup)
             .replace("lost-response", "frozen");
-        assert_eq!(read(&text, &setup).unwrap_err(), "lost-ack has no fault in which a write to b is paused");
+        assert_eq!(
+            read(&text, &setup).unwrap_err(),
+            "lost-ack has no fault in which the broker that gets a write to b is paused"
+        );
     }
 }

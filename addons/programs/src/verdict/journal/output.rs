@@ -314,7 +314,8 @@ impl Output {
         let is_retry = |(_, last): &(usize, usize)| self.attempts[*last].had_failed_before(&attempt);
         let (tries, last) = self.repeats.get(&(act.run, content)).copied().filter(is_retry).unwrap_or((0, 0));
         shared.effects.sent += if tries == 0 { count } else { 0 };
-        let index = if tries >= MAX_REPEATS && self.attempts[last].is_replaceable_by(&attempt) {
+        let replaces_last = tries >= MAX_REPEATS && self.attempts[last].is_replaceable_by(&attempt);
+        let index = if replaces_last {
             self.attempts[last] = attempt;
             last
         } else {
@@ -325,7 +326,9 @@ impl Output {
         self.compare_sequence(index, content);
         if let Some(transaction) = transaction.map(|transaction| &mut self.transactions[transaction]) {
             transaction.producer = Some((header.producer_id, header.producer_epoch));
-            transaction.attempts.extend((transaction.attempts.last() != Some(&index)).then_some(index));
+            // An attempt that is listed twice would be confirmed twice.
+            let is_listed = replaces_last && transaction.attempts.contains(&index);
+            transaction.attempts.extend((!is_listed).then_some(index));
         }
         self.unconfirmed_values.extend(values.map(|values| (index, values)));
         self.has_weak_acks |= acks != -1;
