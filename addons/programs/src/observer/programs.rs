@@ -39,7 +39,8 @@ impl ProgramVerdicts {
             cluster => scenario.seen_from(cluster),
         };
 
-        let (mut programs, mut indexes) = (Vec::new(), SortedMap::new());
+        let mut programs = Vec::new();
+        let mut indexes = SortedMap::new();
         for (index, (client, program)) in scenario.programs().enumerate() {
             programs.push((client.name.clone(), program.delivery.clone()));
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
@@ -149,14 +150,16 @@ impl ProgramVerdicts {
     }
 
     fn record_cuts(&mut self, world: &World, at: SimTime) {
-        let (mut services, mut dependencies) = (Vec::new(), Vec::new());
+        let mut services = Vec::new();
+        let mut dependencies = Vec::new();
         for (client, program) in self.scenario.programs() {
             let side = if program.delivery.is_some() { &mut services } else { &mut dependencies };
             side.extend(client.processes().iter().filter_map(|name| world.proc(name)));
         }
         for service in services {
             for &dependency in &dependencies {
-                let (one, other) = (world.host_of(service), world.host_of(dependency));
+                let one = world.host_of(service);
+                let other = world.host_of(dependency);
                 let is_cut = world.links().blocked(one, other) || world.links().blocked(other, one);
                 self.programs.on_link(world.name(service), world.name(dependency), at, is_cut);
             }

@@ -82,7 +82,8 @@ impl ProgramRunner<'_> {
         let Readiness::Down(Some(code)) = readiness(self.stage.runner(), self.probe(), process) else {
             return None;
         };
-        let (name, output) = (process.to_owned(), self.run().health.quote(process));
+        let name = process.to_owned();
+        let output = self.run().health.quote(process);
         Some(if code == 0 {
             NotReady::Exited { name, output }
         } else {

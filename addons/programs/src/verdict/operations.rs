@@ -13,12 +13,15 @@ use super::log::{Fate, SendId, acked_offset};
 pub(super) fn list(cases: &[Case<'_>]) -> Operations {
     let mut operations = Operations::default();
     // The send at each offset by its content, and the last send with each content for those without an offset.
-    let (mut placed, mut unplaced) = (BTreeMap::new(), BTreeMap::new());
+    let mut placed = BTreeMap::new();
+    let mut unplaced = BTreeMap::new();
     for case in cases {
         for sends in case.records() {
-            let (send, index) = (case.send_operation(&sends), operations.sends.len());
+            let send = case.send_operation(&sends);
+            let index = operations.sends.len();
             for id in sends {
-                let (attempt, record) = (case.attempt(id), case.record(id));
+                let attempt = case.attempt(id);
+                let record = case.record(id);
                 let offset = acked_offset(id, attempt).or(case.found_at(id));
                 match offset {
                     Some(offset) => placed.insert((&attempt.partition, offset, record.fingerprint), index),

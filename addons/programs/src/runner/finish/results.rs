@@ -200,7 +200,8 @@ pub(crate) fn check_result_commands(runner: &ScenarioRunner) -> Result<(), RunFa
             [shell, option, script] if shell == "sh" && option == "-c" => script.clone(),
             words => words.join(" "),
         };
-        let (name, line) = (&client.name, account::plain::sanitize_line(&line));
+        let name = &client.name;
+        let line = account::plain::sanitize_line(&line);
         let mut quote = command.output.quote();
         quote.add(&format!("{name} logged:"), &run.health.errors(name));
         let text =
