@@ -38,6 +38,15 @@ export function loadFilm(lab: string): Film {
   return JSON.parse(gunzipSync(readFileSync(join(here, "test/films", `${lab}.film.json.gz`))).toString());
 }
 
+/** The same film as `highwater page` shows it, with what the build that wrote it has not derived. */
+export function loadCompletedFilm(lab: string): Film {
+  const path = scratchFile("page.html");
+  const film = join(here, "test/films", `${lab}.film.json.gz`);
+  const { status, stderr } = spawnSync(PROGRAM, ["page", film, "--films-only", "--out", path]);
+  assert.equal(status, 0, String(stderr));
+  return JSON.parse(gunzipSync(filmsOf(path)[0]).toString());
+}
+
 /** Writes a page with a film in it, and returns its address. */
 export function pageWith(film: unknown): string {
   return pageWithCompressed([gzipSync(typeof film === "string" ? film : JSON.stringify(film), { level: 1 })]);

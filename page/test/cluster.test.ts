@@ -25,6 +25,7 @@ import type { Layout } from "../src/picture/layout.ts";
 import { formatIsr } from "../src/run/format.ts";
 import { countAt } from "../src/run/messages.ts";
 import { pendingOf } from "../src/run/subject.ts";
+import { loadCompletedFilm } from "./browser.ts";
 import { disagreements } from "./cluster-results.ts";
 import { largeCluster } from "./cluster-states.ts";
 import { buildFilm, type FilmSpec, KILLED, table } from "./film.ts";
@@ -91,7 +92,7 @@ test("a dead broker in the ISR holds up the high watermark and the producer", ()
 });
 
 test("an unclean election leaves other records at the same offsets, until the truncation", () => {
-  const run = readFilm(filmOf("unclean-election"));
+  const run = readFilm(loadCompletedFilm("unclean-election"));
   const logAt = (seconds: number) => clusterStateAt(run, seconds * SECOND).partitions[0].replicas[0].log;
   assert.deepEqual([logAt(25)?.epochs, logAt(25)?.truncated], [[{ first: 0, next: 628, epoch: 0 }], undefined]);
   assert.deepEqual(logAt(27)?.truncated, { first: 250, next: 628, byDisk: false });

@@ -118,6 +118,7 @@ test("a lost message is not read when another one has taken its offset", () => {
       [3, 1, 0, 0, 6 * SECOND, 6 * SECOND + 10, 1],
     ],
     reads: [[7 * SECOND, 4, 0, 0, 0]],
+    loss_times: [3 * SECOND],
   });
   assert.equal(traceOf(run, 0).at(-1), "3 does not have it: it is lost");
   assert.deepEqual([...firstReads(run, ["billing"])], [NEVER, 7 * SECOND]);

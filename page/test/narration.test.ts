@@ -1,24 +1,30 @@
 /**
- * Clicks at random in clusters of several shapes, and holds each sentence of Try against the rows of the session's film.
- * NARRATION_SEQUENCES sets the number of sequences, and SHOW_NARRATION=1 prints the sentences.
+ * The words that answer the inputs of a session. The last test clicks at random in every chapter, and holds each sentence
+ * against the rows of the film. NARRATION_SEEDS sets its number of seeds, and SHOW_NARRATION=1 prints the sentences.
  */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { after, test } from "node:test";
 import { readFilmText } from "../src/film/read.ts";
 import ENGLISH from "../src/labels.json";
 import { setWording } from "../src/labels.ts";
-import { narrate } from "../src/learn/narration.ts";
-import { type Input, SessionConnection } from "../src/play/connection.ts";
-import type { Run } from "../src/run/run.ts";
+import { chapterOf } from "../src/learn/chapter.ts";
+import { type Narration, narrateTurn } from "../src/learn/narration.ts";
+import { stopsOf } from "../src/learn/stops.ts";
+import { type Input, type PromptRule, type Screen, SessionConnection, type Start } from "../src/play/connection.ts";
+import { startAt } from "../src/play/starts.ts";
 import { PROGRAM, skipWithout } from "./browser.ts";
-import { Truth } from "./lesson-truth.ts";
+import { LESSON_FILES, runsOfWatch } from "./lesson-runs.ts";
+import { Account, isTrue, sentencesIn } from "./narration-truth.ts";
+import { clicksOf, picker } from "./random-clicks.ts";
 import { serve } from "./simulator.ts";
 
 const skip = skipWithout("highwater", existsSync(PROGRAM));
-const SEQUENCES = Number(process.env.NARRATION_SEQUENCES ?? 8);
-const CLICKS = 12;
+const SEEDS = Number(process.env.NARRATION_SEEDS ?? 1);
+const CLICKS = 14;
+const UNDO: Input = { kind: "back" };
 const WAIT: Input = { kind: "wait", ms: 10_000 };
 
 const server = skip ? null : await serve();
@@ -43,8 +49,34 @@ const SPREAD = {
 };
 const SHAPES = [SIMPLE, SPREAD, { ...SIMPLE, minIsr: 2, hasGroup: true }, { ...SIMPLE, assignment: [[1], [2]] }];
 
-/** Returns a session in which A has been read. `click` returns the words after its last input. */
-async function sessionOf({ controllers, assignment, minIsr, hasGroup }: typeof SIMPLE, seed = 7) {
+/** Returns a session. `click` returns the words after its last input, and the simulator's response. */
+async function open(start: Start, prompts: readonly PromptRule[] = []) {
+  const connection = new SessionConnection({ play }, start);
+  const session = {
+    run: readFilmText((await connection.apply([])).film),
+    async click(first: Input, ...more: Input[]): Promise<Narration & Screen> {
+      const since = session.run.end;
+      const screen = await connection.apply([first], prompts);
+      if (screen.film !== "") session.run = readFilmText(screen.film);
+      if (more.length > 0) return session.click(more[0], ...more.slice(1));
+
+      const turn = { since, inputs: [first], outcome: screen.outcome };
+      return { ...screen, ...narrateTurn(turn, screen.news, session.run.end) };
+    },
+  };
+  return session;
+}
+
+/** Returns the start of the tab Type or Check of the chapter with a number. */
+function tabOf(number: string, tab: "type" | "check"): Start & { text: string; name: string } {
+  const file = `../scenarios/lessons/${readdirSync("../scenarios/lessons").find((it) => it.startsWith(`lesson-${number}`))}`;
+  return { seed: "7", text: readFileSync(file, "utf8"), tab, name: basename(file, ".json") };
+}
+
+/** Returns a session in which A has been read. */
+const sessionOf = (shape: typeof SIMPLE) => open(startOf(shape, 7));
+
+function startOf({ controllers, assignment, minIsr, hasGroup }: typeof SIMPLE, seed: number): Start {
   const reads = hasGroup
     ? { group: "billing", topics: ["orders"] }
     : { partitions: assignment.map((_, number) => `orders-${number}`) };
@@ -57,24 +89,13 @@ async function sessionOf({ controllers, assignment, minIsr, hasGroup }: typeof S
     },
     steps: [{ send: "A" }, { expect: { client: "billing", received: 1 }, within: "20s" }, { wait: "1s" }],
   });
-  const connection = new SessionConnection({ play }, { seed: String(seed), text });
-
-  const session = {
-    run: readFilmText((await connection.apply([])).film),
-    async click(...inputs: Input[]) {
-      let since = 0;
-      for (const input of inputs) {
-        since = session.run.end;
-        session.run = readFilmText((await connection.apply([input])).film);
-      }
-      return narrate(session.run, since, inputs.slice(-1));
-    },
-  };
-  return session;
+  return { seed: String(seed), text };
 }
 
 const kill = (id: number): Input => ({ kind: "kill", target: `broker-${id}` });
 const start = (id: number): Input => ({ kind: "start", target: `broker-${id}` });
+const powerOff = (id: number): Input => ({ kind: "power_loss", target: `broker-${id}` });
+const type = (text: string): Input => ({ kind: "lines", text });
 const send = (name: string, partition = 0): Input => ({ kind: "send", target: "shop", name, partition });
 
 test("one death makes three partitions wait, for as long as the note says", { skip }, async () => {
@@ -132,119 +153,206 @@ test("a loss comes first and is red, and every word comes from the labels", { sk
   assert.ok(isBad);
 });
 
-/** Returns a function that picks items, in an order that depends on the seed alone (Lehmer's generator). */
-function picker(seed: number): <T>(items: readonly T[]) => T {
-  let state = 1 + ((seed * 1_103_515_245) % 2_147_483_646);
-  return (items) => {
-    state = (state * 48_271) % 2_147_483_647;
-    return items[state % items.length];
-  };
+test("a loss by power is told once, when it is found, although it is dated to the power cut", { skip }, async () => {
+  const session = await sessionOf(SIMPLE);
+  const inputs = [send("B"), ...[1, 2, 3].map(powerOff), ...[1, 2, 3].map(start), WAIT, WAIT, WAIT, WAIT];
+  const told = [];
+  for (const input of inputs) {
+    const since = session.run.end;
+    const { headline, note, isBad } = await session.click(input);
+    if (/lost/.test(headline + note))
+      told.push({ headline, isBad, isDatedBack: session.run.messages.lostAt[1] < since });
+  }
+
+  assert.equal(told.length, 1);
+  assert.match(told[0].headline, /A and B are lost\./);
+  assert.ok(told[0].isBad && told[0].isDatedBack);
+});
+
+test("each flush is a change", { skip }, async () => {
+  const { click } = await sessionOf(SIMPLE);
+  // The followers learn the high watermark within the last second.
+  await click({ kind: "wait", ms: 40_000 }, send("B"), { kind: "wait", ms: 1000 });
+
+  const headlines = [];
+  for (;;) {
+    const { outcome, headline } = await click({ kind: "next_change", disk: true });
+    if (outcome === "unchanged") break;
+    headlines.push(headline);
+  }
+  for (const headline of headlines) assert.match(headline, /B is on disk/);
+  assert.match(headlines.at(-1) ?? "", /^You waited \d+ s\. B is on disk\.$/);
+});
+
+test("with unclean elections, any replica may lead, even while no node runs", { skip }, async () => {
+  const { click } = await open(tabOf("21", "check"));
+  const anyReplica = /orders-0 waits for a leader: any replica may lead/;
+  assert.match((await click(kill(2), WAIT, send("B"), kill(1), WAIT)).note, anyReplica);
+  assert.match((await click({ kind: "kill", target: "controller-101" })).note, anyReplica);
+
+  const { headline, note } = await click(UNDO, start(2), WAIT);
+  assert.match(`${headline} ${note}`, /B is lost\..* broker-2 now leads orders-0\./);
+});
+
+test("with unclean elections, a replica outside the ISR will replace a dead leader", { skip }, async () => {
+  const { click } = await open(tabOf("21", "check"));
+  await click({ kind: "cut", target: "broker-1", other: "broker-2" }, { kind: "wait", ms: 50_000 });
+  assert.match((await click(kill(1))).note, /orders-0 waits for a new leader: broker-1 times out/);
+});
+
+test("Undo says whether it has undone something, and what it takes back is news again", { skip }, async () => {
+  const { click } = await sessionOf(SIMPLE);
+  const first = await click(send("B"));
+  assert.equal((await click(UNDO)).headline, "You undid your last step.");
+  assert.equal((await click(UNDO)).headline, "Nothing is left to undo.");
+  assert.equal((await click(UNDO)).headline, "Nothing is left to undo.");
+  assert.deepEqual((await click(send("B"))).news, first.news);
+  assert.equal((await click(type("back"))).headline, "You undid your last step.");
+});
+
+test("an election and a change of the ISR are told although the same input undoes them", { skip }, async () => {
+  const { click } = await sessionOf(SIMPLE);
+  const restart = (id: number) => `docker kill broker-${id}; sleep 12; docker start broker-${id}; sleep 10`;
+  const { headline, note } = await click(type([1, 2, 2].map(restart).join("; ")));
+  assert.deepEqual(
+    sentencesIn(`${headline} ${note}`).filter((sentence) => /ISR|le(ads|d) /.test(sentence)),
+    [
+      "broker-1 now leads orders-0.",
+      "broker-2 led orders-0 for a while.",
+      "broker-1 was out of the ISR of orders-0 for a while.",
+      "broker-2 was out of the ISR of orders-0 for a while. That happened 2 times.",
+    ],
+  );
+});
+
+test("a refused click and the clock continue the turn, and a failed command says so", { skip }, async () => {
+  const { click } = await sessionOf(SIMPLE);
+  const { news } = await click(send("B"));
+  const refused = await click(start(1));
+  assert.deepEqual([refused.outcome, refused.news], ["refused", news]);
+  assert.match(refused.error ?? "", /broker-1/);
+  assert.deepEqual((await click({ kind: "pass", ms: 100 })).news.changes[0], news.changes[0]);
+
+  const form = await click({ kind: "min_isr", topic: "refunds", min_isr: 2 });
+  assert.equal(form.headline, "The command has failed.");
+  assert.match(form.error ?? "", /^Error/);
+  assert.equal((await click(type("docker kill broker-9; sleep 1"))).headline, "The command has failed.");
+  assert.equal((await click(type("echo a | grep b"))).headline, "You ran a command.");
+});
+
+test("a prompt is answered by success, or by printing what it says", { skip }, async () => {
+  const tab = tabOf("01", "type");
+  const prompts = chapterOf(tab).type ?? [];
+  const { click } = await open(tab, prompts);
+  const answers = async (text: string) => (await click(type(text))).answered;
+
+  assert.deepEqual(await answers(prompts[0].type), [0]);
+  assert.deepEqual(await answers("kafka-topics --describe --bootstrap-server broker-3:9092"), [0]);
+  assert.deepEqual(await answers("true Leader: 1"), [], "the echo of a line is no output");
+  assert.deepEqual(await answers("true\ntrue Leader: 1"), [], "the echo of a sheet is no output");
+
+  // The console producer exits with 0 after its timeout.
+  await click(kill(2));
+  const failed = await click(type(prompts[1].type));
+  assert.match(failed.output, /TimeoutException/);
+  assert.deepEqual([failed.outcome, failed.answered], ["failed", []]);
+  await click(start(2), WAIT);
+  assert.deepEqual(await answers(prompts[1].type), [1]);
+
+  assert.deepEqual(await answers(prompts[3].type), [3]);
+  assert.deepEqual(await answers(prompts[3].type), [], "broker-3 is dead already");
+  assert.deepEqual(await answers(prompts[4].type), [4], "this prompt is meant to fail");
+});
+
+/** Returns a start in the Try and one in the Check of each chapter, as far as it has them, and some other clusters. */
+function startsOf(seed: number): [string, Start][] {
+  const pick = picker(seed);
+  const watched = runsOfWatch(seed);
+  const ofChapters = LESSON_FILES.flatMap((file): [string, Start][] => {
+    const name = basename(file, ".json");
+    const text = readFileSync(file, "utf8");
+    const runs = watched.filter(({ lab }) => lab.name === name);
+    const origin = runs.length > 0 && chapterOf({ name, text }).try !== null ? [pick(runs)] : [];
+    const hasGoals = JSON.parse(text).chapter?.check?.goals !== undefined;
+    return [
+      ...origin.map((run): [string, Start] => [`${name}, Try`, startAt(run, pick(stopsOf(run)).at)]),
+      ...(hasGoals ? [[`${name}, Check`, { seed: String(seed), text, tab: "check", name }] as [string, Start]] : []),
+    ];
+  });
+  return [...ofChapters, ...SHAPES.map((shape, index): [string, Start] => [`shape ${index}`, startOf(shape, seed)])];
 }
 
-function randomInput({ film, end, messages }: Run, pick: ReturnType<typeof picker>): Input {
-  const { name: target, roles } = pick(film.nodes);
-  const isHeld = film.holds?.some(({ process, until }) => process === target && until === null);
-  const isCut = film.links?.some(({ from, until }) => from.includes(target) && until === null);
-  const faults: Input[] = [
-    { kind: "kill", target },
-    { kind: pick(["pause", "stop", "power_loss"] as const), target },
-    { kind: isCut ? "heal" : "cut_from_nodes", target },
-  ];
-  if (roles.includes("broker")) faults.push({ kind: isHeld ? "release" : "hold", target, api: "Fetch" });
-
-  const state = new Truth(film).processState(target, end);
-  const repair: Input = { kind: state === "paused" ? "resume" : "start", target };
-  const onNode = state === "paused" || state === "down" ? repair : pick(faults);
-  const letter = send("ABCDEFGHIJKLMN"[messages.sent.length], pick([...film.partitions.keys()]));
-  const acks: Input = { kind: "acks", target: "shop", acks: pick(["0", "1", "all", "all"]) };
-  return pick<Input>([onNode, onNode, onNode, onNode, letter, letter, letter, acks, WAIT, { kind: "next_change" }]);
+/** Returns a line for each loss. A run with many messages has one for each producer, with its total. */
+function lossesOf(account: Account, hasCounts: boolean): string[] {
+  const lost = account.withFate("lost");
+  if (!hasCounts) return lost.map((row) => `${account.nameOfMessage(row)} is lost`);
+  const producers = new Set(lost.map(({ process }) => account.film.processes[process]));
+  return [...producers].map((name) => `${name} has lost ${account.total(name, "lost")}`);
 }
 
-/** Returns the sentences that the film contradicts, and the waiting messages that have no reason. */
-function objections({ film, end }: Run, headline: string, note: string): string[] {
-  const truth = new Truth(film);
-  const idOf = (name: string) => film.nodes.find((node) => node.name === name)?.id ?? -1;
-  const runs = (name: string) => truth.processState(name, end) === "running";
-  const waiting = truth.waitingAt(end);
-  const isImpaired = (name: string) =>
-    !runs(name) ||
-    (film.holds ?? []).some(({ process }) => process === name) ||
-    (film.links ?? []).some(({ from, to }) => [...from, ...to].includes(name)) ||
-    film.facts.some(({ who, state }) => who === name && (state === "down" || state === "paused"));
+/** Plays one session, and returns what was wrong with its words. `seen` collects the lines of all that has happened. */
+async function playAtRandom(start: Start, pick: ReturnType<typeof picker>, seen: string[]): Promise<string[]> {
+  const session = await open(start);
+  const wrong: string[] = [];
+  let before = new Account(session.run.film);
+  let knownLosses = new Set([...lossesOf(before, false), ...lossesOf(before, true)]);
 
-  // Each claim is about the state of the partition of every message and partition that its sentence names.
-  type Claim = (state: ReturnType<Truth["stateOf"]>, ...groups: string[]) => boolean;
-  const claims: [RegExp, Claim][] = [
-    [/(\S+) now leads/, ({ leader }, name) => leader === idOf(name)],
-    [/ha(?:s|ve) no leader|for a leader:/, ({ leader }) => leader < 0],
-    [/only (\S+) may lead/, ({ elr }, name) => elr.length === 0 || elr.includes(idOf(name))],
-    [
-      /(?:for a new leader:|in place of|for the leader) ([\w-]+)/,
-      ({ leader }, name) => leader === idOf(name) && isImpaired(name),
-    ],
-    [
-      /for (\S+), which stays in the ISR/,
-      ({ isr, leader }, name) => isr.includes(idOf(name)) && leader !== idOf(name) && isImpaired(name),
-    ],
-    [/for (\S+), which has the only/, ({ replicas }, name) => replicas.join() === String(idOf(name))],
-    [/has (\d), and min\S+ needs (\d)/, ({ isr }, has, needs) => isr.length === Number(has) && has < needs],
-  ];
-
-  const isTrue = (sentence: string) => {
-    const words = sentence.split(/[ ,.:]+/);
-    const letters = words.filter((word, index) => /^[A-Z]$/.test(word) && !/^(link|request)$/.test(words[index + 1]));
-    const nodes = words.filter((word) => idOf(word) >= 0);
-    const states = [...film.partitions.keys()].map((index) => truth.stateOf(index, end));
-    if (/ lost\.$/.test(sentence)) return letters.every((name) => truth.isLost(name, end));
-    if (/ acknowledged\.$/.test(sentence)) return letters.every((name) => !waiting.has(name));
-    if (/ left the ISR\.$/.test(sentence))
-      return nodes.every((name) => states.every(({ isr }) => !isr.includes(idOf(name))));
-    if (/ (down|paused)\.$/.test(sentence)) return !nodes.some(runs);
-    if (/ waits?\b/.test(sentence) && !letters.every((name) => waiting.has(name))) return false;
-
-    const named = states.filter(
-      (_, index) =>
-        words.includes(`orders-${film.partitions[index].partition}`) ||
-        letters.some((name) => waiting.get(name) === index),
+  for (let click = 1; click <= CLICKS; click++) {
+    const node = pick(session.run.nodes).name;
+    const restart = type(`docker kill ${node}; sleep 12; docker start ${node}; sleep 10`);
+    const input = pick(
+      pick([...clicksOf(session.run, start), [restart, { kind: "power_loss", target: node } as Input]]),
     );
-    return claims.every(([pattern, holds]) => {
-      const match = pattern.exec(sentence);
-      return match === null || named.every((state) => holds(state, ...match.slice(1)));
-    });
-  };
+    const { headline, note, outcome, isBad } = await session.click(input);
+    if (outcome === "refused") continue;
+    if (process.env.SHOW_NARRATION) console.log(`${JSON.stringify(input)} ${headline} / ${note}`);
 
-  const reasons = note.split(/(?<=\.) /).filter((sentence) => / (waits? (for|until|behind)|cannot) /.test(sentence));
-  const isExplained = (name: string) =>
-    reasons.some((it) => it.split(/[ ,]/).includes(name) || /and \d+ more/.test(it));
-  return [
-    ...`${headline} ${note}`.split(/(?<=\.) /).filter((sentence) => sentence.includes("{") || !isTrue(sentence)),
-    ...[...waiting.keys()].filter((name) => !isExplained(name)).map((name) => `${name} has no reason`),
-  ];
+    const now = new Account(session.run.film);
+    const sentences = sentencesIn(`${headline} ${note}`);
+    const object = (text: string) => wrong.push(`click ${click}, ${JSON.stringify(input)}: ${text}`);
+    for (const sentence of sentences) if (!isTrue(sentence, before, now)) object(`untrue: ${sentence}`);
+    if (headline.startsWith("You undid") !== (input.kind === "back" && now.film.end < before.film.end))
+      object(headline);
+
+    // What an Undo takes back may happen again.
+    const hasCounts = now.messages.length > 26;
+    if (outcome === "undone") knownLosses = new Set(lossesOf(now, hasCounts));
+    const losses = lossesOf(now, hasCounts).filter((loss) => !knownLosses.has(loss));
+    const happened = [...now.changes().slice(before.changes().length), ...losses].sort();
+    const told = sentences.flatMap((sentence) => now.reportedIn(sentence));
+    // A controller that resumes is active again without an election.
+    const news = told.filter((line) => !line.endsWith("is elected") || happened.includes(line)).sort();
+    if (news.join() !== happened.join()) object(`told [${news}], but [${happened}] has happened`);
+    if (isBad !== losses.length > 0) object(`the colour of: ${headline}`);
+
+    const isExplained = (name: string) =>
+      sentencesIn(note).some((it) => / wait|cannot/.test(it) && (it.split(/[ ,]/).includes(name) || / more /.test(it)));
+    const waiting = hasCounts ? [] : now.withFate("open").map((row) => now.nameOfMessage(row));
+    for (const name of waiting) if (!isExplained(name)) object(`${name} has no reason`);
+
+    for (const loss of [...lossesOf(now, false), ...lossesOf(now, true)]) knownLosses.add(loss);
+    seen.push(...happened, ...waiting.map((name) => `${name} waits`));
+    before = now;
+  }
+  return wrong;
 }
 
-test("after random clicks, every waiting message has a reason, and the film bears the words out", {
+test("in every chapter, each sentence is true, and each loss, election and change of an ISR is told once", {
   skip,
 }, async () => {
   const wrong: string[] = [];
-  let waited = 0;
-
-  for (let seed = 1; seed <= SEQUENCES; seed++) {
-    const session = await sessionOf(SHAPES[seed % SHAPES.length], seed);
-    const pick = picker(seed);
-    for (let click = 1; click <= CLICKS; click++) {
-      const { headline, note } = await session.click(randomInput(session.run, pick));
-      const { film, end } = session.run;
-      if (process.env.SHOW_NARRATION) console.log(`${seed}.${click} ${headline} / ${note}`);
-
-      const causes = film.waits
-        ?.filter(({ kind }) => kind === "message")
-        .map((it) => it.causes.map(({ kind }) => kind));
-      wrong.push(
-        ...objections(session.run, headline, note).map((it) => `${seed}.${click} ${it} (${causes?.join("; ")})`),
-      );
-      waited += new Truth(film).waitingAt(end).size;
+  const seen: string[] = [];
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const [index, [name, start]] of startsOf(seed).entries()) {
+      const objections = await playAtRandom(start, picker(1000 * seed + index), seen);
+      wrong.push(...objections.map((it) => `seed ${seed}, ${name}, ${it}`));
     }
   }
+
   assert.deepEqual(wrong, []);
-  assert.ok(waited > SEQUENCES, "too few messages have waited");
+  for (const kind of ["lost", "leads", "leaves", "joins", "elected", "waits"])
+    assert.ok(
+      seen.some((line) => line.includes(kind)),
+      `no session has had "${kind}"`,
+    );
 });

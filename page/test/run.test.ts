@@ -5,14 +5,14 @@ import { readFilmText } from "../src/film/read.ts";
 import { formatDuration, formatList, pluralize } from "../src/run/format.ts";
 import { framesBetween } from "../src/run/frames.ts";
 import { compare, logAt, logEnd } from "../src/run/logs.ts";
-import { countAt, curveOf, findMessage, pendingCurve } from "../src/run/messages.ts";
+import { countAt, curveOf, findMessage, NEVER, pendingCurve } from "../src/run/messages.ts";
 import { brokerRows, nodeOf, statusAt } from "../src/run/run.ts";
 import { spanAt, spansOf } from "../src/run/spans.ts";
 import { traceMessage } from "../src/run/trace.ts";
 import { recordRangesAt } from "../src/run/transactions.ts";
 import { firstDifference } from "../src/scenario/difference.ts";
 import { insertStep, stepEnds } from "../src/view/steps.ts";
-import { buildFilm, buildRun, FATES, KILLED, PROCESSES } from "./film.ts";
+import { buildFilm, buildRun, FATES, KILLED } from "./film.ts";
 
 test("the broker that was out longest has the first row", () => {
   const run = buildRun({ facts: KILLED });
@@ -32,6 +32,7 @@ test("a message that only a deposed leader had is traced to its truncation", () 
       [3, 0, 0, 2, 0.9e6, 1.1e6, 1],
       [3, 1, 0, 7, 0.9e6, 1.1e6, 4],
     ],
+    loss_times: [5e6],
   });
   const stops = traceMessage(run, findMessage(run.messages, "shop-1") ?? -1).map(
     ({ at, who, text }) => `${at / 1e6} ${who} ${text}`,
@@ -47,19 +48,17 @@ test("a message that only a deposed leader had is traced to its truncation", () 
   assert.equal(findMessage(run.messages, "<b>"), null);
 });
 
-test("if the replicas lose power one after the other, a message is lost with its last copy", () => {
-  const powerLosses = [2e6, 3e6, 7e6];
-  const facts = powerLosses.map((at, index) => ({ at, kind: "process", who: PROCESSES[index], event: "power_lost" }));
-  // The controller elects broker-2 before it has noticed that broker-2 is down too.
-  const election = { at: 5e6, kind: "partition", partition: 0, leader: 2, epoch: 1, isr: [2, 3] };
-
+test("the times of losses follow the film's order of messages, and not the order of sending", () => {
+  const lost = FATES.indexOf("lost");
   const run = buildRun({
-    facts: [...facts, election].sort((a, b) => a.at - b.at),
-    appends: powerLosses.map((_, process) => [1e6, process, 0, 0, 0, 0]),
-    ends: powerLosses.map((at, process) => [at, process, 0, 0]),
-    messages: [[3, 0, 0, 0, 0.9e6, 1.1e6, FATES.indexOf("lost")]],
+    messages: [
+      [3, 0, 0, 1, 2e6, 2.1e6, lost],
+      [3, 1, 0, 2, 3e6, 3.1e6, FATES.indexOf("acknowledged")],
+      [4, 0, 0, 0, 1e6, 1.1e6, lost],
+    ],
+    loss_times: [7e6, -2e6],
   });
-  assert.deepEqual([...run.messages.lostAt], [7e6]);
+  assert.deepEqual([...run.messages.lostAt], [5e6, 7e6, NEVER]);
 });
 
 test("a log tracks its contents and truncations, and ignores a reopen", () => {

@@ -127,7 +127,7 @@ test("the next change is the end of the timer that a message waits for", { skip 
   const player = new Player();
   await player.click(wait(20));
   assert.equal(player.film.timers, undefined);
-  assert.equal((await player.attempt(NEXT)).unchanged, true);
+  assert.equal((await player.attempt(NEXT)).outcome, "unchanged");
 
   await player.click(on("kill", "broker-3"), send("B"));
   const [{ kind, actor, deadline = 0 }] = player.causes("message");
@@ -169,7 +169,7 @@ test("a group has a session for its dead member, and a partition for its offsets
   const cluster = { ...SCENARIO.cluster, config: { "offsets.topic.replication.factor": 1 } };
   const player = new Player({ cluster, clients: { shop: SHOP, billing: BILLING } });
   await player.click(wait(20));
-  assert.equal((await player.attempt(NEXT)).unchanged, true, "a repeated commit is no change");
+  assert.equal((await player.attempt(NEXT)).outcome, "unchanged", "a repeated commit is no change");
   await player.click(on("kill", "billing"));
   assert.deepEqual(player.timers(), ["group_session billing"]);
 
@@ -258,7 +258,7 @@ test("each input is one undo, and a refused input is none", { skip }, async () =
     { kind: "send", target: "shop", name: "B", partition: -1 },
   ];
   for (const input of wrong) {
-    assert.equal((await player.attempt(input)).refused, true, JSON.stringify(input));
+    assert.equal((await player.attempt(input)).outcome, "refused", JSON.stringify(input));
     assert.deepEqual(player.film, before);
   }
 });

@@ -3,21 +3,19 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { after, test } from "node:test";
-import { possibleActs, suitsHosts, targetsOf } from "../src/cluster/acts.ts";
-import { hasLetters, pictureAt } from "../src/cluster/picture.ts";
+import { hasLetters } from "../src/cluster/picture.ts";
 import { readFilmText } from "../src/film/read.ts";
 import { chapterOf } from "../src/learn/chapter.ts";
-import { narrate } from "../src/learn/narration.ts";
 import { scriptOf } from "../src/learn/script.ts";
 import { stopsOf } from "../src/learn/stops.ts";
 import { type Input, SessionConnection, type Start } from "../src/play/connection.ts";
-import { ACKS, nextLetter, sendersOf, uncleanElections } from "../src/play/offers.ts";
 import { startAt } from "../src/play/starts.ts";
 import type { Run } from "../src/run/run.ts";
 import { PROGRAM, skipWithout } from "./browser.ts";
 import { describe, draw } from "./lesson-drawing.ts";
 import { runsOfCourse } from "./lesson-runs.ts";
 import { Truth } from "./lesson-truth.ts";
+import { clicksOf, picker } from "./random-clicks.ts";
 import { serve } from "./simulator.ts";
 
 const skip = skipWithout("highwater", existsSync(PROGRAM));
@@ -38,33 +36,6 @@ async function play(body: object): Promise<string> {
 function connect(start: Start): (inputs: readonly Input[]) => Promise<Run> {
   const connection = new SessionConnection({ play }, start);
   return async (inputs) => readFilmText((await connection.apply(inputs)).film);
-}
-
-/** Returns a function that picks items, in an order that depends on the seed alone (Lehmer's generator). */
-function picker(seed: number): <T>(items: readonly T[]) => T {
-  let state = 1 + ((seed * 1_103_515_245) % 2_147_483_646);
-  return (items) => {
-    state = (state * 48_271) % 2_147_483_647;
-    return items[state % items.length];
-  };
-}
-
-/** Returns the clicks of the screen in groups. Sends and waits are listed twice, since little happens without. */
-function clicksOf(session: Run, start: Start): Input[][] {
-  const picture = pictureAt(session, session.end);
-  const acts = targetsOf(picture, () => true)
-    .flatMap((target) => possibleActs(picture, target))
-    .filter((act) => suitsHosts(act, [...session.nodes, ...session.clients]));
-  const usualActs = acts.filter(({ kind }) => ["kill", "start", "cut_from_nodes", "heal"].includes(kind));
-
-  const senders = sendersOf(start).map(({ name }) => name);
-  const sends = senders.map((target): Input => ({ kind: "send", target, name: nextLetter(session) }));
-  const acks = senders.flatMap((target) => ACKS.map((acks): Input => ({ kind: "acks", target, acks })));
-  const waits: Input[] = [{ kind: "wait", ms: 10_000 }, { kind: "next_change" }];
-  const others: Input[] = [{ kind: "back" }, { kind: "preferred_election" }, ...acks];
-  return [acts, usualActs, sends, sends, waits, waits, others, uncleanElections(session)].filter(
-    ({ length }) => length > 0,
-  );
 }
 
 test("Try begins with the picture of its stop, and draws what the film has after every click", { skip }, async () => {
@@ -98,8 +69,6 @@ test("Try begins with the picture of its stop, and draws what the film has after
         new Truth(session.film).factsAt(session.end),
         story.join("\n"),
       );
-      const { headline, note } = narrate(session, before, inputs);
-      assert.doesNotMatch(`${headline} ${note}`, /^ |[{}]|undefined|NaN/, story.join("\n"));
       assert.ok(scriptOf(session, before, session.end).every(({ ms }) => ms > 0));
     }
   }

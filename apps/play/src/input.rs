@@ -2,8 +2,8 @@
 
 use scenario::NamedMessage;
 use scenario::text::shell_quote;
-use serde::Deserialize;
-use shell::{Act, Reply, Shell};
+use serde::{Deserialize, Serialize};
+use shell::{Act, Entered, Reply, Shell};
 
 /// Virtual time that passes after a click, in nanoseconds, so that its first effects are in the picture.
 const AFTER_CLICK: u64 = 100_000_000;
@@ -152,53 +152,98 @@ pub enum Input {
     },
 }
 
-/// Why an input has left the session as it was, with the text for the terminal.
-pub enum NoEffect {
-    Refused(String),
-    /// There is no next change.
-    Unchanged(String),
+/// Whether an input has done what it asks for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    #[default]
+    Done,
+    /// The session has gone back.
+    Undone,
+    NothingToUndo,
+    /// There is no next change, and no time has passed.
+    Unchanged,
+    /// A click has had no effect, so it cannot be undone.
+    Refused,
+    /// A typed command, or that of a form, has failed.
+    Failed,
+}
+
+/// The effects of an input.
+#[derive(Default)]
+pub struct Applied {
+    /// Its text begins with what was typed or clicked, as on a terminal.
+    pub reply: Reply,
+    pub outcome: Outcome,
+    /// Why a click or a form has not worked. The terminal, which has that too, may not be on the screen.
+    pub error: Option<String>,
+    /// What was typed, if the input is of that kind.
+    pub entered: Option<Entered>,
+    /// The time to which the session has gone back, in seconds.
+    pub rewound_to: Option<f64>,
+}
+
+impl From<Reply> for Applied {
+    fn from(reply: Reply) -> Applied {
+        Applied { reply, ..Applied::default() }
+    }
 }
 
 impl Input {
-    /// Applies the input. The reply's text begins with what was typed or clicked, as on a terminal.
-    pub fn apply(&self, shell: &mut Shell) -> Result<Reply, NoEffect> {
+    pub fn apply(&self, shell: &mut Shell) -> Applied {
+        let applied = self.run(shell);
+        let rewound_to = shell.take_rewind();
+
+        let is_undo = match self {
+            Input::Back { .. } => true,
+            Input::Lines { text } => {
+                text.split_whitespace().next() == Some("back") && text.lines().count() == 1
+            }
+            _ => false,
+        };
+        let outcome = match (is_undo, rewound_to) {
+            (true, Some(_)) => Outcome::Undone,
+            (true, None) if matches!(self, Input::Back { .. }) => Outcome::NothingToUndo,
+            _ => applied.outcome,
+        };
+        Applied { outcome, rewound_to, ..applied }
+    }
+
+    fn run(&self, shell: &mut Shell) -> Applied {
         let prompt = shell.prompt();
         if let Some((act, target)) = self.act() {
-            let line = format!("# {}", act.describe(target));
-            let span = if matches!(act, Act::Hold(_)) { AFTER_HOLD } else { AFTER_CLICK };
-            let refusal = |error| NoEffect::Refused(format!("{prompt}{line}\nerror: {error}\n"));
-            return Ok(echoed(&prompt, &line, shell.act(&act, target, span).map_err(refusal)?));
+            return click(shell, &act, target);
         }
 
-        Ok(match self {
-            Input::Lines { text } if text.trim_end().contains('\n') => {
-                shell.run_as_block(|shell| shell.paste(text))
-            }
-            Input::Lines { text } => {
-                let line = text.trim_end_matches(['\r', '\n']);
-                echoed(&prompt, line, shell.run_as_block(|shell| shell.line(line)))
-            }
-            Input::Interrupt => echoed(&prompt, "^C", shell.interrupt()),
-            Input::EndOfFile => echoed(&prompt, "^D", shell.end_of_input()),
+        match self {
+            Input::Lines { text } => type_lines(shell, text),
+            Input::Interrupt => echoed(&prompt, "^C", shell.interrupt()).into(),
+            Input::EndOfFile => echoed(&prompt, "^D", shell.end_of_input()).into(),
             Input::Edited { path, text } => {
                 shell.edited(path, text);
-                shell.pass(0)
+                shell.pass(0).into()
             }
-            Input::Pass { ms } => shell.pass(u64::from(*ms) * 1_000_000),
-            Input::Wait { ms } => command(shell, &format!("wait {}", duration(*ms))),
-            Input::NextChange { disk } => {
-                let unchanged =
-                    || NoEffect::Unchanged(format!("{prompt}# nothing changes in five minutes\n"));
-                let (line, reply) = shell.wait_for_change(*disk).ok_or_else(unchanged)?;
-                echoed(&prompt, &line, reply)
-            }
-            Input::Back { ms: None } => command(shell, "back"),
-            Input::Back { ms: Some(ms) } => command(shell, &format!("back {}", duration(*ms))),
+            Input::Pass { ms } => shell.pass(u64::from(*ms) * 1_000_000).into(),
+            Input::Wait { ms } => command(shell, &format!("wait {}", duration(*ms))).into(),
+            Input::NextChange { disk } => match shell.wait_for_change(*disk) {
+                Some((line, reply)) => echoed(&prompt, &line, reply).into(),
+                None => {
+                    let reply = echoed(&prompt, "# nothing changes in five minutes", Reply::default());
+                    Applied { outcome: Outcome::Unchanged, ..reply.into() }
+                }
+            },
+            Input::Back { ms: None } => command(shell, "back").into(),
+            Input::Back { ms: Some(ms) } => command(shell, &format!("back {}", duration(*ms))).into(),
             form => {
                 let servers = format!("--bootstrap-server {}", shell.bootstrap_servers());
-                run_tool(shell, &form.tool_line(&servers).expect("every other input is a form"))
+                submit_form(shell, &form.tool_line(&servers).expect("every other input is a form"))
             }
-        })
+        }
+    }
+
+    /// Returns the process or the rack on which a click acts.
+    pub fn target(&self) -> Option<&String> {
+        self.act().map(|(_, target)| target)
     }
 
     /// Returns the act of a click, and its target.
@@ -264,6 +309,45 @@ impl Input {
             _ => return None,
         })
     }
+}
+
+fn click(shell: &mut Shell, act: &Act, target: &str) -> Applied {
+    let prompt = shell.prompt();
+    let line = format!("# {}", act.describe(target));
+    let span = if matches!(act, Act::Hold(_)) { AFTER_HOLD } else { AFTER_CLICK };
+
+    match shell.act(act, target, span) {
+        Ok(reply) => echoed(&prompt, &line, reply).into(),
+        Err(error) => {
+            let reply = Reply { text: format!("{prompt}{line}\nerror: {error}\n"), ..Reply::default() };
+            let error = error.lines().next().map(str::to_owned);
+            Applied { outcome: Outcome::Refused, error, ..reply.into() }
+        }
+    }
+}
+
+fn type_lines(shell: &mut Shell, text: &str) -> Applied {
+    let prompt = shell.prompt();
+    let (reply, entered) = shell.enter(text);
+
+    // A pasted sheet has the echo of each command before its output.
+    let is_sheet = text.trim_end().contains('\n');
+    let reply = if is_sheet { reply } else { echoed(&prompt, text.trim_end_matches(['\r', '\n']), reply) };
+    let outcome = if entered.failure.is_some() { Outcome::Failed } else { Outcome::Done };
+    Applied { outcome, entered: Some(entered), ..reply.into() }
+}
+
+fn submit_form(shell: &mut Shell, line: &str) -> Applied {
+    let (reply, failure) = shell.judged(|shell| run_tool(shell, line));
+    if failure.is_none() {
+        return reply.into();
+    }
+
+    // The first line is the echo. A tool may log warnings before its error.
+    let printed = reply.text.lines().skip(1);
+    let error = printed.clone().find(|line| line.to_lowercase().contains("error")).or(printed.last());
+    let error = error.map(str::to_owned);
+    Applied { outcome: Outcome::Failed, error, ..reply.into() }
 }
 
 fn echoed(prompt: &str, line: &str, reply: Reply) -> Reply {

@@ -9,6 +9,7 @@
 mod catalog;
 mod codec;
 mod error;
+mod feed;
 mod input;
 mod run;
 mod session;

@@ -6,14 +6,18 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use scenario::Pattern;
 use scenario::chapter::Tab;
 use scenario::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use shell::Shell;
+use shell::{Entered, Shell};
+use story::News;
+use story::spans::Micros;
 
 use crate::error::RequestError;
-use crate::input::{Input, NoEffect};
+use crate::feed::{Feed, Turns};
+use crate::input::{Applied, Input, Outcome};
 use crate::tab::SessionTask;
 use crate::{Platform, Simulator, catalog, run};
 
@@ -44,8 +48,28 @@ pub struct PlayRequest {
     after: usize,
     #[serde(default)]
     inputs: Vec<Input>,
+    /// The prompts of the tab Type that the last input may answer.
+    #[serde(default)]
+    prompts: Vec<Prompt>,
     #[serde(default)]
     wants: Wanted,
+}
+
+/// The keys `type` and `prints` of a chapter's prompt.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Prompt {
+    #[serde(rename = "type")]
+    command: String,
+    prints: Vec<String>,
+}
+
+impl Prompt {
+    fn is_answered_by(&self, entered: &Entered) -> bool {
+        // No output matches a pattern that is invalid. A chapter with one is refused when it is loaded.
+        let prints: Result<Vec<Pattern>, _> = self.prints.iter().map(|text| text.parse()).collect();
+        prints.is_ok_and(|prints| entered.answers(&self.command, &prints))
+    }
 }
 
 #[derive(Deserialize)]
@@ -79,7 +103,7 @@ enum Wanted {
     MarkSteps(Vec<Value>),
 }
 
-/// What the terminal shows after the inputs of a request.
+/// What the terminal shows after the inputs of a request, and what they have caused.
 #[derive(Default, Serialize)]
 struct Screen {
     output: String,
@@ -90,10 +114,14 @@ struct Screen {
     edit: Option<(String, String)>,
     /// The speed that `pace` has set.
     pace: Option<f64>,
-    /// True if the last input has asked for the next change, and there is none.
-    unchanged: bool,
-    /// True if the last input was a click that was refused.
-    refused: bool,
+    /// That of the last input.
+    outcome: Outcome,
+    /// Why the last input has not worked, if it was a click or a form.
+    error: Option<String>,
+    /// The indexes of the prompts that the last input answers.
+    answered: Vec<usize>,
+    /// What has happened in the present turn, and what waits now.
+    news: News,
 }
 
 struct Session {
@@ -101,6 +129,7 @@ struct Session {
     seed: u64,
     shell: Shell,
     task: Option<SessionTask>,
+    feed: Feed,
     inputs: usize,
     columns: usize,
 }
@@ -139,23 +168,33 @@ impl Simulator {
         let Some(mut session) = session.filter(|session| session.inputs == request.after) else {
             return Ok(json!({ "gone": true }).to_string());
         };
+        // A session that was rebuilt first learns what the page has shown already.
+        let wants_film = matches!(request.wants, Wanted::Film);
+        if wants_film && !request.inputs.is_empty() && session.feed.is_behind() {
+            session.film(&self.program, Turns::default());
+        }
+
         // The shell clears its own flag when it has handled it.
         let (is_stopped, interrupt) = (Arc::new(AtomicBool::new(false)), session.shell.interrupt_flag());
         let flags = [is_stopped.clone(), interrupt];
         let listed = self
             .work
             .begin(&request.page, move || flags.iter().for_each(|flag| flag.store(true, Ordering::SeqCst)));
-        let screen = session.apply(&request.inputs);
+        let (screen, turns) = session.apply(&request.inputs, &request.prompts);
         drop(listed);
         // Where a command was interrupted depends on real time, so its session cannot be repeated, and is dropped.
         if is_stopped.load(Ordering::SeqCst) {
             return Err(RequestError::Stopped);
         }
+        if !wants_film && !request.inputs.is_empty() {
+            session.feed.fall_behind();
+        }
+
         let no_task = || RequestError::plain("this session has no task to mark".to_owned());
         let response = match &request.wants {
             Wanted::Film => {
-                let film = session.shell.film(&self.program, NAME, TITLE).unwrap_or_default();
-                Ok(format!("{}\n{film}", json!(screen)))
+                let (film, news) = session.film(&self.program, turns);
+                Ok(format!("{}\n{film}", json!(Screen { news, ..screen })))
             }
             Wanted::Nothing => Ok("{}".to_owned()),
             Wanted::Scenario => self.scenario_of(&session),
@@ -183,7 +222,8 @@ impl Simulator {
             (None, text) => (self.start_free_play(text, seed)?, None),
         };
         let columns = if start.tab.is_some() { TAB_COLUMNS } else { PANE_COLUMNS };
-        Ok(Session { name, seed, shell: shell.with_tasks(catalog::find_task), task, inputs: 0, columns })
+        let shell = shell.with_tasks(catalog::find_task);
+        Ok(Session { name, seed, shell, task, feed: Feed::default(), inputs: 0, columns })
     }
 
     fn start_free_play(&self, text: Option<&str>, seed: u64) -> Result<Shell, RequestError> {
@@ -207,16 +247,32 @@ impl Simulator {
 }
 
 impl Session {
-    fn apply(&mut self, inputs: &[Input]) -> Screen {
+    /// Returns the film, which is empty without a cluster, and the news of the present turn.
+    fn film(&mut self, program: &str, turns: Turns) -> (String, News) {
+        let (film, story) = self.shell.film(program, NAME, TITLE).unzip();
+        (film.unwrap_or_default(), self.feed.news(story.as_ref(), turns))
+    }
+
+    /// Returns a screen that has no news yet.
+    fn apply(&mut self, inputs: &[Input], prompts: &[Prompt]) -> (Screen, Turns) {
         let mut screen = Screen::default();
+        let mut turns = Turns::default();
         for input in inputs {
-            let result = input.apply(&mut self.shell);
-            screen.unchanged = matches!(result, Err(NoEffect::Unchanged(_)));
-            screen.refused = matches!(result, Err(NoEffect::Refused(_)));
-            let reply = result.unwrap_or_else(|(NoEffect::Unchanged(text) | NoEffect::Refused(text))| {
-                shell::Reply { text, ..shell::Reply::default() }
-            });
+            let Applied { reply, outcome, error, entered, rewound_to } = input.apply(&mut self.shell);
             self.inputs += 1;
+
+            if outcome != Outcome::Refused && !matches!(input, Input::Pass { .. }) {
+                turns.has_new = true;
+                turns.target = input.target().cloned();
+            }
+            let rewound_to = rewound_to.map(|seconds| (seconds * 1e6).ceil() as Micros);
+            turns.rewound_to = turns.rewound_to.into_iter().chain(rewound_to).min();
+
+            let is_answered =
+                |index: &usize| entered.as_ref().is_some_and(|it| prompts[*index].is_answered_by(it));
+            screen.answered = (0..prompts.len()).filter(is_answered).collect();
+            screen.outcome = outcome;
+            screen.error = error.as_deref().map(|error| account::plain::sanitize(error).to_string());
             screen.output.push_str(&reply.text);
             keep_end(&mut screen.output);
             if reply.exited {
@@ -230,7 +286,7 @@ impl Session {
         let fitted = reports::tool_tables::fit(&lines, self.columns).join("\n");
         // Records are printed as they are, with any control characters. Only tabs and line ends mean something here.
         let output = fitted.split('\t').map(account::plain::sanitize).collect::<Vec<_>>().join("\t");
-        Screen { output, prompt: self.shell.prompt(), pace: self.shell.pace(), ..screen }
+        (Screen { output, prompt: self.shell.prompt(), pace: self.shell.pace(), ..screen }, turns)
     }
 }
 

@@ -42,7 +42,7 @@ pub use commands::faults::Act;
 pub use failure::Failure;
 pub use files::{FileError, FileKind, Folder};
 pub use grade::{Grade, grade};
-pub use session::{Reply, Sheet, Shell};
+pub use session::{CommandFailure, Entered, PromptMiss, Reply, Sheet, Shell};
 
 /// Maximum virtual duration of a session.
 pub(crate) const LIMIT: &str = "2000h";

@@ -153,6 +153,8 @@ export interface Film extends FilmDetails, FilmMechanism {
   readonly story?: Story;
   /** In the order of `partitions`. */
   readonly replica_states?: readonly ReplicaStates[];
+  /** When each message whose fate is "lost" was lost, in the order of `messages`. `highwater page` adds it to older films. */
+  readonly loss_times?: Column;
   /** The result of the experiments on an unmet expectation, or on a cluster that did not recover. */
   readonly proof?: { readonly text: string | null };
   readonly outages?: readonly Outage[];

@@ -21,7 +21,6 @@ import { type Change, type Micros, type Span, spansOf } from "../run/spans.ts";
 import { decodeColumn, rows } from "./columns.ts";
 import { readFindings } from "./findings.ts";
 import type { Film, FilmFact, FilmViolation } from "./format.ts";
-import { findLosses } from "./losses.ts";
 import { readExecutedSteps } from "./step-times.ts";
 
 /** The supported version of the film format. */
@@ -55,7 +54,7 @@ export function readFilm(film: Film): Run {
   const partitions = partitionFacts(film).map((facts, index) => readPartition(film, index, facts));
   const why = failureReason(film);
   const violations = film.violations.map((found, index) => readViolation(found, violationTime(film, index, found)));
-  const run: Run = {
+  return {
     film,
     lab: {
       name: scenario.name,
@@ -102,8 +101,6 @@ export function readFilm(film: Film): Run {
     violations,
     findings: readFindings(film, { why, violations }),
   };
-  findLosses(run);
-  return run;
 }
 
 function readQuorums(film: Film): Quorum[] {
@@ -308,10 +305,10 @@ function readMessages(film: Film): Messages {
   const columns = { ...film.messages };
   const made = decodeColumn(columns.made);
   const order = Array.from(made.keys()).sort((a, b) => made[a] - made[b]);
-  const sorted = (differences: readonly number[]) => {
-    const numbers = decodeColumn(differences);
-    return numbers.map((_, index) => numbers[order[index]]);
-  };
+  const inOrder = (numbers: Float64Array) => numbers.map((_, index) => numbers[order[index]]);
+  const sorted = (differences: readonly number[]) => inOrder(decodeColumn(differences));
+  const lossTimes = decodeColumn(film.loss_times ?? []).values();
+  const lossTimeOf = (fate: number) => (film.fates[fate] === "lost" ? (lossTimes.next().value ?? film.end) : NEVER);
   const [producer, fate, answered] = [sorted(columns.process), sorted(columns.fate), sorted(columns.answered)];
   const fates = Array.from(fate, (fate) => film.fates[fate]);
   const failed = (index: number) => ["failed", "indefinite", "open"].includes(fates[index]);
@@ -330,6 +327,6 @@ function readMessages(film: Film): Messages {
     acked: answered.map((at, index) => (failed(index) ? NEVER : at)),
     fate: fates,
     transactional: Array.from(producer, (index) => transactional.has(film.processes[index])),
-    lostAt: new Float64Array(order.length).fill(NEVER),
+    lostAt: inOrder(decodeColumn(columns.fate).map(lossTimeOf)),
   };
 }

@@ -132,23 +132,3 @@ export function rulesOf(chapter: Chapter, tab: ChapterTab): Rules {
   const isListed = (control: string) => controls?.includes(control) ?? true;
   return { offers: tab === "check" ? isListed : () => true, upFront: isListed };
 }
-
-/** True if a student has typed the command of a prompt, or another one that prints what the prompt asks for. */
-export function answersPrompt({ type, prints }: Prompt, typed: string, output: string): boolean {
-  const squeezed = (text: string) => text.replace(/(\\\n|\s)+/g, " ").trim();
-  if (type !== "" && squeezed(typed).includes(squeezed(type))) return true;
-
-  // The output begins with the echo of the command.
-  const printed = output.replace(typed, "");
-  const isPrinted = (pattern: string) => {
-    const expression = /^\/(.+)\/$/s.exec(pattern)?.[1];
-    if (expression === undefined) return squeezed(printed).includes(squeezed(pattern));
-    try {
-      return new RegExp(expression, "m").test(printed);
-    } catch {
-      // JavaScript lacks some of the syntax of Rust's regular expressions.
-      return false;
-    }
-  };
-  return prints.length > 0 && prints.every(isPrinted);
-}

@@ -1,15 +1,16 @@
-/** The words of Try: what the student did, what has changed since, and why something waits. */
+/** Words the simulator's news with the labels, and lays it out as a headline and a note. It finds out nothing itself. */
 
-import { label } from "../labels.ts";
+import type { News, NewsChange, NewsStatement } from "../film/news.ts";
+import { type LabelKey, label } from "../labels.ts";
 import type { Input } from "../play/connection.ts";
-import type { Run } from "../run/run.ts";
-import type { Micros } from "../run/spans.ts";
-import { changesOf } from "./changes.ts";
-import { reasonsAt } from "./reasons.ts";
+import type { Turn } from "../play/session.ts";
+import { shortList } from "./sentences.ts";
 
 /** The characters that fit one line of the headline, and two lines of the note. */
 const HEADLINE_CHARS = 56;
 const NOTE_CHARS = 170;
+/** A statement that must be shown names as many things as there are letters. */
+const MAX_ESSENTIAL_NAMES = 26;
 
 export interface Narration {
   readonly headline: string;
@@ -18,59 +19,62 @@ export interface Narration {
   readonly isBad: boolean;
 }
 
-/** Describes the end of a session. `inputs` are those of the last click, and `since` is the time of that click. */
-export function narrate(session: Run, since: Micros, inputs: readonly Input[]): Narration {
-  const input = inputs.at(-1);
-  const isUndo = input?.kind === "back" || since > session.end;
-  const isWait = input?.kind === "wait" || input?.kind === "next_change";
-
-  // A click takes effect at `since` itself, so the state before it is a microsecond older.
-  const before = isUndo ? session.end : Math.max(0, isWait ? since : since - 1);
-  const changes = changesOf(session, before, input !== undefined && "target" in input ? input.target : undefined);
-  const { summary, reasons, details } = reasonsAt(session, session.end);
+/** Returns the words for some news. `action` is a sentence about what has caused it. */
+export function narrate(news: News, action = ""): Narration {
+  const others = news.changes.map((change) => sentenceOf("change", change));
+  const essential = others.filter((_, index) => isEssential(news.changes[index]));
+  const hasMajor = news.changes.some(({ rank }) => rank !== "minor");
+  const summary = news.summary === null || hasMajor ? "" : sentenceOf("why", news.summary);
 
   // If the line is too short for both, a change goes before the action, which the student knows.
-  const action = input === undefined ? "" : actionOf(input, session.end - since);
-  const others = [...changes.major, ...changes.minor];
-  const result = (changes.major.length === 0 && summary) || others.shift() || (isWait ? label("change.nothing") : "");
+  const result = summary || (others.shift() ?? "");
   const hasRoom = result === "" || join([action, result]).length <= HEADLINE_CHARS;
-  const headline = hasRoom ? [action, result] : [result === summary ? action || result : result];
+  const headline = hasRoom ? [action, result] : [(summary && action) || result];
   while (others.length > 0 && join([...headline, others[0]]).length <= HEADLINE_CHARS)
     headline.push(...others.splice(0, 1));
 
-  // Every waiting message gets its reason. The rest is added while there is room.
-  const note = [...reasons];
+  // The note has all that is essential, and the reason of each waiting message. The rest is added while there is room.
+  const note = others.filter((sentence) => essential.includes(sentence));
+  note.push(...news.reasons.map((reason) => sentenceOf("why", reason)));
   const fits = (sentence: string) => note.length === 0 || join([...note, sentence]).length <= NOTE_CHARS;
-  for (const sentence of [...details, ...others]) if (fits(sentence)) note.push(sentence);
+  for (const sentence of [...news.details.map((detail) => sentenceOf("why", detail)), ...others])
+    if (!note.includes(sentence) && fits(sentence)) note.push(sentence);
   if (!headline.includes(action) && fits(action)) note.unshift(action);
 
   return {
     headline: join(headline) || label("change.nothing"),
     note: join(note) || label("why.nothing"),
-    isBad: changes.hasLoss,
+    isBad: news.changes.some(({ rank }) => rank === "loss"),
   };
 }
 
-function join(sentences: readonly string[]): string {
-  return sentences.filter((sentence) => sentence !== "").join(" ");
+/** Returns the words that answer a turn of a session. `end` is the session's present time. */
+export function narrateTurn({ since, inputs, outcome }: Omit<Turn, "answered">, news: News, end: number): Narration {
+  if (outcome === "undone") return narrate(news, label("change.you_back"));
+  if (outcome === "nothing_to_undo") return narrate(news, label("change.nothing_to_undo"));
+  if (outcome === "failed") return narrate(news, label("change.command_failed"));
+
+  const input = inputs[inputs.length - 1];
+  if (!["wait", "pass", "next_change"].includes(input.kind)) return narrate(news, actionOf(input));
+
+  const waited = end - since < 1e6 ? "" : label("change.you_wait", { count: Math.round((end - since) / 1e6) });
+  const isQuiet = news.changes.length === 0 && news.summary === null;
+  return narrate(news, join([waited, isQuiet ? label("change.nothing") : ""]));
 }
 
-function actionOf(input: Input, elapsed: Micros): string {
+const isEssential = ({ rank }: Partial<NewsChange>) => rank === "loss" || rank === "essential";
+const join = (sentences: readonly string[]) => sentences.filter((sentence) => sentence !== "").join(" ");
+
+function sentenceOf(prefix: "change" | "why", statement: NewsStatement): string {
+  const limit = isEssential(statement) ? MAX_ESSENTIAL_NAMES : undefined;
+  const fields = Object.entries(statement).map(([key, it]) => [key, Array.isArray(it) ? shortList(it, limit) : it]);
+  const { kind, names, times = 1 } = statement;
+  const sentence = label(`${prefix}.${kind}` as LabelKey, { ...Object.fromEntries(fields), count: names.length });
+  return times > 1 ? label("change.times", { sentence, count: times }) : sentence;
+}
+
+function actionOf(input: Input): string {
   switch (input.kind) {
-    case "wait":
-    case "pass":
-    case "next_change":
-      return elapsed < 1e6 ? "" : label("change.you_wait", { count: Math.round(elapsed / 1e6) });
-    case "lines":
-    case "interrupt":
-    case "end_of_input":
-    case "edited":
-    case "topic":
-    case "message":
-    case "producer":
-    case "consumer":
-      return label("change.you_command");
-    case "back":
     case "preferred_election":
     case "unclean_election":
       return label(`change.you_${input.kind}`);
@@ -81,13 +85,13 @@ function actionOf(input: Input, elapsed: Micros): string {
     case "min_isr":
       return label("change.you_min_isr", { needs: input.min_isr });
     case "cut":
-      return label("change.you_cut", { name: targetName(input.target), other: targetName(input.other) });
+    case "heal_link":
+      return label(`change.you_${input.kind}`, { name: targetName(input.target), other: targetName(input.other) });
     case "hold":
     case "release":
       return label(`change.you_${input.kind}`, { name: targetName(input.target), api: input.api });
-    case "heal_link":
-      return label("change.you_heal_link", { name: targetName(input.target), other: targetName(input.other) });
     default:
+      if (!("target" in input)) return label("change.you_command");
       return label(`change.you_${input.kind}`, { name: targetName(input.target) });
   }
 }

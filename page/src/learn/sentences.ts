@@ -16,9 +16,9 @@ export interface Statement {
 export function sentencesOf(statements: readonly Statement[]): string[] {
   const merged = new Map<string, Statement & { names: Set<string> }>();
   for (const statement of statements) {
-    const id = wordingOf(statement);
-    const names = merged.get(id)?.names ?? new Set();
-    merged.set(id, { ...statement, names: names.add(statement.name) });
+    const wording = label(statement.key, statement.values);
+    const names = merged.get(wording)?.names ?? new Set();
+    merged.set(wording, { ...statement, names: names.add(statement.name) });
   }
 
   return [...merged.values()].map(({ key, names, values }) =>
@@ -26,13 +26,8 @@ export function sentencesOf(statements: readonly Statement[]): string[] {
   );
 }
 
-/** Returns a statement's text without its name. Values that the text does not use make no difference to it. */
-export function wordingOf({ key, values }: Omit<Statement, "name">): string {
-  return label(key, values);
-}
-
-function shortList(names: readonly string[]): readonly string[] {
-  if (names.length <= MAX_NAMES) return names;
-  const shown = names.slice(0, MAX_NAMES - 1);
+export function shortList(names: readonly string[], limit = MAX_NAMES): readonly string[] {
+  if (names.length <= limit) return names;
+  const shown = names.slice(0, limit - 1);
   return [...shown, label("change.more", { count: names.length - shown.length })];
 }

@@ -16,7 +16,7 @@ import { hidesPasswords, lacksPasswords, runner } from "../view/rerun.ts";
 import { revealTab } from "../view/side-pane.tsx";
 import { currentSeed, linkTo, run, time, view } from "../view/state.ts";
 import { writeUrl } from "../view/url.ts";
-import { answersPrompt, type Chapter, type ChapterTab, chapterOf, TABS } from "./chapter.ts";
+import { type Chapter, type ChapterTab, chapterOf, TABS } from "./chapter.ts";
 import { play, stopMotion } from "./motion.ts";
 import { hasChosenStop, isLoading, problem, showStop, stopIndex, whenLoaded } from "./navigation.ts";
 import { stopsOf } from "./stops.ts";
@@ -175,6 +175,7 @@ async function testOtherEditions(simulator: Runner, chapter: Chapter, start: Sta
 /** Stores a session after each change, and lets the picture move after each turn. */
 function follow(opened: Desk, key: string): void {
   const { chapter, session } = opened;
+  session.prompts = chapter.type ?? [];
   const openedIn = sessions;
   effect(() => {
     if (session.inputs.value.length > 0 && sessions.get(key) === session) untracked(() => store(opened));
@@ -210,13 +211,13 @@ function store({ chapter, slot, session }: Desk): void {
 }
 
 /** Ticks the prompt that a command answers: the one on the screen, or the next one if the student is ahead. */
-function tickPrompt(chapter: Chapter, { inputs: [input], output }: Turn): void {
+function tickPrompt(chapter: Chapter, { inputs: [input], answered }: Turn): void {
   const prompts = chapter.type ?? [];
   const work = workOf(chapter);
   const prompt = work.typed.includes(work.prompt) ? work.prompt + 1 : work.prompt;
   if (input.kind !== "lines") return;
 
-  if (prompt < prompts.length && answersPrompt(prompts[prompt], input.text, output)) {
+  if (answered.includes(prompt)) {
     changeWork(chapter, { prompt, typed: [...new Set([...work.typed, prompt])] });
   }
   const { typed } = workOf(chapter);

@@ -7,7 +7,7 @@ import type { Session } from "../play/session.ts";
 import { rulesOf } from "./chapter.ts";
 import { NextButton, Panel, Prose, Sign } from "./frame.tsx";
 import { MovingScene } from "./moving-scene.tsx";
-import { narrate } from "./narration.ts";
+import { type Narration, narrateTurn } from "./narration.ts";
 import { afterTab } from "./navigation.ts";
 import { stopsOf } from "./stops.ts";
 import { type Desk, enter, hasChosenCluster, ownSlot, reshape, startAgain } from "./tabs.ts";
@@ -41,9 +41,9 @@ export function TryView({ desk }: { desk: Desk }) {
 }
 
 /** Returns the words that answer the last click, if there was one. */
-export function answerOf(session: Session): ReturnType<typeof narrate> | null {
+export function answerOf(session: Session): Narration | null {
   const turn = session.turn.value;
-  return turn && narrate(session.state.value, turn.since, turn.inputs);
+  return turn && narrateTurn(turn, session.news.value, session.state.value.end);
 }
 
 export function SessionScene({ desk }: { desk: Desk }) {

@@ -4,6 +4,7 @@
  */
 
 import type { Act, SessionAct } from "../cluster/state.ts";
+import type { News } from "../film/news.ts";
 import { type Failure, failureOf, type Runner } from "../runner/runner.ts";
 import type { Marks } from "./marks.ts";
 
@@ -56,7 +57,16 @@ export interface Start {
   readonly name?: string;
 }
 
-/** The state of a session after an input. */
+/** A prompt of the tab Type, with the keys of a chapter's file. */
+export interface PromptRule {
+  readonly type: string;
+  readonly prints: readonly string[];
+}
+
+/** `Outcome` in apps/play describes these. */
+export type Outcome = "done" | "undone" | "nothing_to_undo" | "unchanged" | "refused" | "failed";
+
+/** The state of a session after an input, and what the input has caused. */
 export interface Screen {
   readonly output: string;
   readonly prompt: string;
@@ -65,10 +75,14 @@ export interface Screen {
   /** Path and contents of the file that `edit` has opened. */
   readonly edit: readonly [string, string] | null;
   readonly pace: number | null;
-  /** True if the last input was `next_change`, and nothing will change. No time has passed then. */
-  readonly unchanged?: boolean;
-  /** True if the last input was a click that had no effect, so that there is nothing to undo. */
-  readonly refused?: boolean;
+  /** That of the last input. */
+  readonly outcome: Outcome;
+  /** Why the last input has not worked, if it was a click or a form. */
+  readonly error: string | null;
+  /** The indexes of the prompts that the last input answers. */
+  readonly answered: readonly number[];
+  /** What has happened since the last turn began. A refused click and a tick of the clock begin no turn. */
+  readonly news: News;
   /** "" while there is no cluster. */
   readonly film: string;
 }
@@ -100,8 +114,9 @@ export class SessionConnection {
     private readonly start: Start,
   ) {}
 
-  async apply(inputs: readonly Input[]): Promise<Screen> {
-    const response = await this.request({ inputs });
+  async apply(inputs: readonly Input[], rules: readonly PromptRule[] = []): Promise<Screen> {
+    const prompts = rules.map(({ type, prints }) => ({ type, prints }));
+    const response = await this.request({ inputs, prompts });
     this.inputs.push(...inputs);
     const end = response.indexOf("\n");
     return { ...JSON.parse(response.slice(0, end)), film: response.slice(end + 1) };

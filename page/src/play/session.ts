@@ -15,6 +15,8 @@ import { currentSubject, customScenarios, followedName, playing, previousRun, ru
 import { encodeForUrl } from "../view/url-text.ts";
 import {
   type Input,
+  type Outcome,
+  type PromptRule,
   type Screen,
   SessionConnection,
   SessionError,
@@ -37,7 +39,9 @@ export interface Turn {
   /** The end of the session before it. */
   readonly since: Micros;
   readonly inputs: readonly Input[];
-  readonly output: string;
+  readonly outcome: Outcome;
+  /** The indexes of the prompts that it answers. */
+  readonly answered: readonly number[];
 }
 
 /** A function is called when its turn has come, so that two quick clicks do not send one letter twice. */
@@ -60,6 +64,8 @@ export class Session {
   /** With `start`, these give the same session again. */
   readonly inputs = signal<readonly Input[]>([]);
   readonly turn = signal<Turn | null>(null);
+  /** What has happened since that turn began, and what waits now. */
+  readonly news;
   /** The reason why the last click had no effect, or "". */
   readonly refusal = signal("");
   /** The ticks of the session's task, if it has one. */
@@ -70,6 +76,8 @@ export class Session {
   readonly editing = signal<Screen["edit"]>(null);
   /** The speed at which time passes by itself, or null. */
   readonly pace = signal<number | null>(null);
+  /** The prompts that a typed command may answer. */
+  prompts: readonly PromptRule[] = [];
 
   /** The speed that the shell's command `pace` has set. */
   private shellPace: number | null;
@@ -95,6 +103,7 @@ export class Session {
     screen: Screen,
   ) {
     this.state = signal(this.own(readFilmText(screen.film)));
+    this.news = signal(screen.news);
     this.prompt.value = screen.prompt;
     this.shellPace = screen.pace;
   }
@@ -116,12 +125,13 @@ export class Session {
     await this.enqueue(async () => {
       const before = this.state.peek();
       const inputs = typeof wanted === "function" ? wanted(before) : wanted;
-      const screen = await this.connection.apply(inputs);
+      const screen = await this.connection.apply(inputs, this.prompts);
+      const { outcome, answered } = screen;
 
       batch(() => {
         const state = this.update(inputs, screen);
-        this.refusal.value = refusalOf(inputs, screen);
-        if (!screen.refused) this.turn.value = { since: before.end, inputs, output: screen.output };
+        this.refusal.value = screen.error ?? "";
+        if (outcome !== "refused") this.turn.value = { since: before.end, inputs, outcome, answered };
         if (sessionOf(run.peek()) === this) showState(state, state.end);
       });
       for (const [name, text] of screen.files) save(name, "application/json", text);
@@ -191,6 +201,7 @@ export class Session {
   private update(inputs: readonly Input[], screen: Screen): Run {
     this.inputs.value = [...this.inputs.peek(), ...inputs];
     this.print(screen.output);
+    this.news.value = screen.news;
     this.prompt.value = screen.prompt;
     if (screen.edit !== null) this.editing.value = screen.edit;
     if (screen.pace !== this.shellPace) this.pace.value = screen.pace;
@@ -227,12 +238,6 @@ export class Session {
 export function describeError(error: unknown): string {
   if (error instanceof SessionError) return describeFailure(error.failure);
   return error instanceof Error ? error.message : String(error);
-}
-
-/** A click prints its error in the terminal, which may not be on the screen. */
-function refusalOf(inputs: readonly Input[], { output }: Screen): string {
-  const isTyped = inputs.some(({ kind }) => ["lines", "interrupt", "end_of_input", "edited"].includes(kind));
-  return isTyped ? "" : (/^error\b:? (.*)/im.exec(output)?.[1] ?? "");
 }
 
 /** Returns a run with the text of its scenario and its digest, or null for a session that cannot be saved. */

@@ -9,6 +9,8 @@
 //! 3. `failure` gives each finding its subject and its moment. A failed run opens at the first.
 //! 4. `stored` writes the result.
 //!
+//! Apart from these, `news` says what has happened between two moments, for the course's narration.
+//!
 //! `sim/tests/claims` checks every claim against the nodes and clients of the run itself.
 
 mod claim;
@@ -16,6 +18,7 @@ pub mod curve;
 mod failure;
 mod finding_text;
 mod headline;
+mod news;
 mod outcome;
 pub mod run;
 pub mod spans;
@@ -37,6 +40,7 @@ use failure::Failure;
 pub use finding_text::{Mark, Row};
 pub use headline::Headline;
 use headline::{Narrator, Point};
+pub use news::{Change, News, Progress, Rank, RankedChange, Statement, WaitReason};
 pub use run::Reason;
 use run::Run;
 use spans::Micros;
@@ -49,33 +53,45 @@ pub struct Story {
     failure: Option<Failure>,
 }
 
+/// A key that is derived from the rest of a film, and the function that writes its value.
+type DerivedKey = (&'static str, fn(&Story) -> String);
+
+const DERIVED_KEYS: [DerivedKey; 3] = [
+    ("story", Story::to_json),
+    ("replica_states", Story::replica_states_to_json),
+    ("loss_times", Story::loss_times_to_json),
+];
+
 /// Writes a film with its story: one JSON object on one line.
 pub fn film_to_json(film: &Film, metadata: &FilmMetadata<'_>) -> String {
+    film_and_story(film, metadata).0
+}
+
+/// Like [`film_to_json`], but returns the story too.
+pub fn film_and_story(film: &Film, metadata: &FilmMetadata<'_>) -> (String, Story) {
     let document = film.document(metadata);
     let mut text = document.to_json();
     let story = Story::of_own(document);
 
-    insert(&mut text, "story", &story.to_json());
-    insert(&mut text, "replica_states", &story.replica_states_to_json());
-    text
+    for (key, value_of) in DERIVED_KEYS {
+        insert(&mut text, key, &value_of(&story));
+    }
+    (text, story)
 }
 
 /// Adds to the text of an earlier build's film what that build has not derived.
 pub fn add_to(mut film: String) -> Result<String, FilmError> {
     let document = Document::parse(&film)?;
-    let has_story = document.story.is_some();
-    let has_states = document.replica_states.is_some();
-    if has_story && has_states {
+    let present = [document.story, document.replica_states, document.loss_times];
+    if present.iter().all(Option::is_some) {
         return Ok(film);
     }
 
     let story = Story::new(Run::read(document)?);
-
-    if !has_story {
-        insert(&mut film, "story", &story.to_json());
-    }
-    if !has_states {
-        insert(&mut film, "replica_states", &story.replica_states_to_json());
+    for ((key, value_of), present) in DERIVED_KEYS.into_iter().zip(present) {
+        if present.is_none() {
+            insert(&mut film, key, &value_of(&story));
+        }
     }
     Ok(film)
 }

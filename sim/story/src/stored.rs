@@ -1,4 +1,4 @@
-//! The keys `story` and `replica_states` of a film. `page/src/film/story.ts` describes them.
+//! The keys `story`, `replica_states` and `loss_times` of a film. `page/src/film/story.ts` describes them.
 
 use std::collections::BTreeMap;
 
@@ -161,6 +161,13 @@ impl Story {
         };
         let states = Vec::from_iter(self.run.partitions.iter().map(of_partition));
         serde_json::to_string(&states).expect("the keys are integers")
+    }
+
+    /// Returns the value of the key `loss_times`, which is delta-encoded as a column is.
+    pub(crate) fn loss_times_to_json(&self) -> String {
+        let times = &self.run.loss_times;
+        let differences = times.iter().zip([&0].into_iter().chain(times)).map(|(at, previous)| at - previous);
+        serde_json::to_string(&Vec::from_iter(differences)).expect("a list has no keys")
     }
 
     /// Returns the value of the key `story`.

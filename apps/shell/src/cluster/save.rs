@@ -51,14 +51,14 @@ impl Lab {
         Ok((text, digest))
     }
 
-    /// Returns the film of the session so far, as a scenario with this name and title.
-    pub fn to_film(&self, program: &str, name: &str, title: &str) -> Option<String> {
+    /// Returns the film of the session so far, as a scenario with this name and title, and its story.
+    pub fn to_film(&self, program: &str, name: &str, title: &str) -> Option<(String, story::Story)> {
         let (world, runner) = self.sim.as_deref()?;
         let (film, report) = runner.film_so_far(world)?;
         let mut scenario = scenario::Scenario::clone(&runner.scenario);
         (scenario.name, scenario.title) = (name.to_owned(), title.to_owned());
         let text = self.setup.document.to_string();
-        Some(story::film_to_json(
+        Some(story::film_and_story(
             &film,
             &FilmMetadata {
                 program,

@@ -69,6 +69,7 @@ fn execute(host: &mut Host, io: &Io, action: Action) -> Result<(), String> {
     match action {
         Action::Print(text) => _ = host.write(&io.out, &text),
         Action::PrintError(text) => _ = host.write(&io.err, &text),
+        Action::Fail(reason) => host.report(io, reason),
         Action::Note(text) => host.note_to(&io.err, &text),
         Action::AwaitExit(..) => {}
         Action::Step(step) => host.play_step(step)?,

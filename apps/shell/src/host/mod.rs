@@ -95,6 +95,10 @@ pub struct Host {
     pub interrupted: Arc<AtomicBool>,
     /// Number of commands that this shell could not run.
     pub refusals: u32,
+    /// Number of error messages of the shell and of its own commands, including the refusals.
+    pub errors: u32,
+    /// The earliest time to which the cluster has gone back, in seconds, until the front end takes it.
+    pub rewound_to: Option<f64>,
     /// The jobs in which one of Kafka's tools has printed an error. Several of them then exit with 0.
     pub jobs_with_errors: SortedSet<TaskId>,
     /// The notes and refusals that were shown since the last line of input.
@@ -134,6 +138,8 @@ impl Host {
             exited: false,
             interrupted: Arc::default(),
             refusals: 0,
+            errors: 0,
+            rewound_to: None,
             jobs_with_errors: SortedSet::new(),
             said: SortedSet::new(),
             last_id: 0,
@@ -156,6 +162,7 @@ impl Host {
         if self.lab.take().is_none() {
             return;
         }
+        self.rewound_to = Some(0.0);
         for task in self.tasks.values_mut() {
             match (&mut task.body, &task.state) {
                 (_, State::Ended(_)) => {}
@@ -240,6 +247,7 @@ impl Host {
     /// Says that this shell cannot do something. No redirection hides it.
     pub fn refuse(&mut self, message: &str) {
         self.refusals += 1;
+        self.errors += 1;
         if self.said.insert(message.to_owned()) {
             self.show(self.active_tab, &format!("{message}\n"));
         }
@@ -251,6 +259,7 @@ impl Host {
         if is_refusal {
             self.refuse(&message);
         } else {
+            self.errors += 1;
             self.write(&io.err, &format!("{message}\n"));
         }
     }

@@ -34,6 +34,8 @@ pub enum Action {
     Step(SessionStep),
     Print(String),
     PrintError(String),
+    /// Reports why an operand has failed.
+    Fail(String),
     Note(String),
 }
 
@@ -57,7 +59,7 @@ impl Plan {
 
     /// Reports that one operand has failed. The others are still processed.
     pub fn fail(&mut self, reason: &str) {
-        self.push(Action::PrintError(format!("{reason}\n")));
+        self.push(Action::Fail(reason.to_owned()));
         self.status = 1;
     }
 

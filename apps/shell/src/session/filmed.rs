@@ -21,9 +21,15 @@ impl Shell {
         Ok(shell)
     }
 
-    /// Returns the film so far of a [filmed](Shell::filmed) session, unless it has no cluster at the moment.
-    pub fn film(&self, program: &str, name: &str, title: &str) -> Option<String> {
+    /// Returns the film so far of a [filmed](Shell::filmed) session and its story, unless it has no cluster at the moment.
+    pub fn film(&self, program: &str, name: &str, title: &str) -> Option<(String, story::Story)> {
         self.host.lab.as_ref()?.to_film(program, name, title)
+    }
+
+    /// Returns the earliest time, in seconds of its film, to which the session has gone back since the last call. A new
+    /// cluster begins at 0.
+    pub fn take_rewind(&mut self) -> Option<f64> {
+        self.host.rewound_to.take()
     }
 
     /// Returns the session as a scenario file, and the digest of a run of that file.

@@ -123,6 +123,7 @@ impl Shell {
         self.sheet.commands += 1;
         self.host.show(self.host.active_tab, &format!("bash: {error}\n"));
         self.host.refusals += 1;
+        self.host.errors += 1;
         self.host.status = 2;
     }
 

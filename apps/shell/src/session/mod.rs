@@ -2,6 +2,7 @@
 
 mod check;
 mod complete;
+mod entered;
 mod filmed;
 mod history;
 mod input;
@@ -32,6 +33,7 @@ use crate::lang::state::{Script, Source, TaskId};
 use crate::lang::syntax::List;
 use crate::tutorial::paste::{self, LineKind, PastedFile};
 use crate::words::parse_duration;
+pub use entered::{CommandFailure, Entered, PromptMiss};
 use history::{History, SnapshotKind};
 pub use markdown::Sheet;
 use scheduler::TYPING_DELAY;

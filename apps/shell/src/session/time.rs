@@ -85,13 +85,13 @@ impl Shell {
                 .note("the history does not reach back that far; `back` undoes one command at a time");
         };
         let (kind, line) = (snapshot.kind, snapshot.line.clone());
-        self.host = *snapshot.host;
+        let earlier = std::mem::replace(&mut self.host, *snapshot.host).rewound_to;
         // A command cannot be resumed in the middle, but a wait can end at any time.
         if kind != SnapshotKind::Command && self.host.now() < target {
             self.history.push_snapshot(self.host.clone(), kind);
             self.host.advance(target - self.host.now());
         }
-        self.note_position(&line);
+        self.record_rewind(&line, earlier);
     }
 
     /// Undoes all commands from `number` on.
@@ -104,12 +104,14 @@ impl Shell {
     }
 
     fn restore(&mut self, snapshot: Snapshot) {
-        self.host = *snapshot.host;
-        self.note_position(&snapshot.line);
+        let earlier = std::mem::replace(&mut self.host, *snapshot.host).rewound_to;
+        self.record_rewind(&snapshot.line, earlier);
     }
 
-    fn note_position(&mut self, before: &str) {
+    /// `earlier` is the time of a rewind that the front end has not taken yet.
+    fn record_rewind(&mut self, before: &str, earlier: Option<f64>) {
         let now = self.host.lab.as_ref().map_or(0.0, |lab| lab.seconds());
+        self.host.rewound_to = Some(earlier.map_or(now, |earlier| earlier.min(now)));
         self.host.note(&format!("back at {now:.1}s, before: {before}"));
     }
 

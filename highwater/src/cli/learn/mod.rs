@@ -179,7 +179,11 @@ fn review(chapter: &Input, recordings: &[Recording], seed: OneSeed) -> Result<us
         let of_tab = |text: &String| Warning::new(None, text.as_str(), "check the tabs in \"chapter\"");
         warnings.extend(start.scenario.warnings.iter().map(of_tab));
     }
-    let mut errors = Vec::from_iter(rehearsal::type_prompts(file, seed).err());
+    let mut errors = Vec::new();
+    match rehearsal::type_prompts(file, seed) {
+        Ok(more) => warnings.extend(more),
+        Err(error) => errors.push(error),
+    }
     match rehearsal::leave_task_untouched(file, seed) {
         Ok(warning) => warnings.extend(warning),
         Err(error) => errors.push(error),

@@ -3,8 +3,8 @@
 use scenario::ScenarioFile;
 use scenario::chapter::Prompt;
 use serde_json::json;
-use shell::Shell;
 use shell::grade::{Attempt, Marker};
+use shell::{CommandFailure, PromptMiss, Shell};
 
 use super::Warning;
 
@@ -12,39 +12,44 @@ use super::Warning;
 const IDLE_TIME: &str = "60s";
 /// The number of lines of a command's output that an error quotes.
 const QUOTED_LINES: usize = 12;
+const IF_MEANT_TO_FAIL: &str = "correct it; if it is meant to fail, put its error into \"prints\"";
 
-/// Types the prompts in order. Fails at the first that does not print what it says, since later ones depend on it.
-pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<(), String> {
-    let Some(tab) = &chapter.chapter().typing else { return Ok(()) };
+/// Types the prompts in order, and judges each as the page does. Fails at the first that does not print what it says,
+/// since later ones depend on it.
+pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<Vec<Warning>, String> {
+    let Some(tab) = &chapter.chapter().typing else { return Ok(Vec::new()) };
     let path = chapter.path.display();
     let mut shell = Shell::filmed(Some(tab.start.document.clone()), seed)
         .map_err(|error| format!("error: {path}: the set-up of \"type\" fails with seed {seed}: {error}"))?;
 
+    let mut warnings = Vec::new();
     for Prompt { line, typed, prints } in &tab.prompts {
-        let output = shell.run_as_block(|shell| shell.line(typed.trim_end())).text;
-        let found = prints.iter().try_fold(0, |from, pattern| pattern.find(&output, from).ok_or(pattern));
-        // A command that fails silently, as grep does without a match, may be the point of its prompt.
-        let has_failed = shell.status() != 0 && !output.trim().is_empty();
-        let (problem, help) = match found {
-            Err(missing) => (
+        let (_, entered) = shell.enter(typed.trim_end());
+        let (problem, help) = match entered.check(prints) {
+            Ok(()) => continue,
+            Err(PromptMiss::Lacks(missing)) => (
                 format!("does not print {missing}"),
                 "correct \"prints\" or its order, or let time pass first, as in \"sleep 15; …\"",
             ),
-            Ok(_) if has_failed && prints.is_empty() => {
-                ("fails".to_owned(), "correct it; if it is meant to fail, put its error into \"prints\"")
+            Err(PromptMiss::Fails(CommandFailure::Status)) => ("fails".to_owned(), IF_MEANT_TO_FAIL),
+            // The exit status is 0, so the later prompts may well work.
+            Err(PromptMiss::Fails(CommandFailure::PrintedError)) => {
+                let text =
+                    format!("with seed {seed}, this command prints an error, so its prompt gets no tick");
+                warnings.push(Warning::new(Some(*line), text, IF_MEANT_TO_FAIL));
+                continue;
             }
-            Ok(_) => continue,
         };
 
         let quoted: Vec<String> =
-            output.lines().take(QUOTED_LINES).map(|line| format!("  | {line}\n")).collect();
+            entered.printed.lines().take(QUOTED_LINES).map(|line| format!("  | {line}\n")).collect();
         let error = format!(
             "error: {path}:{line}: with seed {seed}, this command {problem}\n{}  = help: {help}",
             quoted.concat()
         );
         return Err(tab.start.scenario.secrets.hide(&error).into_owned());
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Marks an attempt without steps, and one that only waits. Fails if the set-up does.

@@ -1,7 +1,9 @@
 //! The kinds of conditions for which something can wait.
 
 /// The kind of a [`Cause`](super::Cause). Its name in snake case is part of the JSON formats, and must not change.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, strum::EnumString,
+)]
 #[strum(serialize_all = "snake_case")]
 pub enum CauseKind {
     /// Nothing was found that holds the client up.

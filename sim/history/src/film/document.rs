@@ -110,6 +110,7 @@ impl Film {
             output: self.output_without(&scenario.secrets),
             story: None,
             replica_states: None,
+            loss_times: None,
             complete: true,
         }
     }

@@ -84,7 +84,7 @@ pub struct Document {
     pub transactional: Option<Columns>,
     pub processing: Option<Columns>,
     pub messages: Columns,
-    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<MessageName>,
     pub frames: Columns,
     pub links: Option<Vec<Link>>,
@@ -103,7 +103,7 @@ pub struct Document {
     pub positions: Columns,
     pub coordinators: Option<Columns>,
     pub removed_commits: Option<Columns>,
-    #[serde(skip_deserializing)]
+    #[serde(default)]
     pub records: Columns,
     pub compactions: Option<Columns>,
     pub offline: Option<Columns>,
@@ -112,15 +112,15 @@ pub struct Document {
     pub traces: Vec<Trace>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intercepts: Vec<Intercept>,
-    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timers: Vec<FilmTimer>,
-    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<FilmWait>,
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<FilmHold>,
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub offsets_partitions: Vec<OffsetsPartition>,
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub flushed: Option<Columns>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub acks_changes: Vec<AcksChange>,
@@ -137,6 +137,9 @@ pub struct Document {
     /// Likewise.
     #[serde(skip_serializing)]
     pub replica_states: Option<IgnoredAny>,
+    /// Likewise.
+    #[serde(skip_serializing)]
+    pub loss_times: Option<IgnoredAny>,
     /// Written last, so a truncated film lacks it.
     pub complete: bool,
 }
@@ -211,7 +214,7 @@ pub struct Partition {
 }
 
 /// The name and the key of a message that has a name of its own. `process` and `number` are as in the table `messages`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MessageName {
     pub process: u32,
     pub number: u64,

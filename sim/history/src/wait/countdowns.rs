@@ -1,7 +1,7 @@
 //! The timers that are running out, as opposed to those that healthy traffic keeps renewing.
 
 use client::{Process, TopicPartition};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use wire::ApiKey;
 use wire::sans_io::{Instant, Nanos};
 use wire::timer::Timer;
@@ -17,7 +17,7 @@ const USUAL_RESPONSE: Nanos = Nanos::from_millis(50);
 const USUAL_REJOIN: Nanos = Nanos::from_secs(6);
 
 /// What a timer of a film waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TimerKind {
     BrokerSession,
@@ -28,6 +28,9 @@ pub enum TimerKind {
     QuorumElection,
     Request,
     Delivery,
+    /// A kind that a later build has added. It is never written.
+    #[serde(other)]
+    Unread,
 }
 
 /// A timer that will expire unless something is repaired.

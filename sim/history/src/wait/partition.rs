@@ -162,7 +162,8 @@ impl<'a> Inspector<'a> {
             return self.only_replica(at, name).because(reason);
         }
 
-        let mut successors = state.isr.iter().chain(&state.elr).filter(|id| **id != state.leader);
+        let others = if self.unclean_elections(&at.topic).is("true") { &state.replicas } else { &state.elr };
+        let mut successors = state.isr.iter().chain(others).filter(|id| **id != state.leader);
         if successors.all(|id| self.not_eligible(*id).is_some()) {
             let text = format!("{partition} has no running replica in sync that could replace {name}");
             return Chain::new(CauseKind::LeaderNotReplaced, text).about(name).because(reason);
@@ -193,6 +194,18 @@ impl<'a> Inspector<'a> {
         self.not_eligible(id).or_else(|| self.no_controller_for(self.node_proc(id)?)).is_none()
     }
 
+    /// Returns the setting that lets any replica of a topic lead. While no node runs, only the scenario can tell it.
+    fn unclean_elections(&self, topic: &str) -> Setting {
+        const NAME: &str = "unclean.leader.election.enable";
+        let mut setting = self.topic_setting(topic, NAME);
+        if setting.value.is_none() {
+            let declared = self.scenario.topics.iter().find(|declared| declared.name == topic);
+            let own = declared.and_then(|declared| declared.config.get(NAME));
+            setting.value = own.or_else(|| self.scenario.cluster.config.get(NAME)).cloned();
+        }
+        setting
+    }
+
     fn only_replica(&self, at: &TopicPartition, broker: &str) -> Chain {
         let setting = Setting::new(replication_setting(&at.topic).unwrap_or("replication_factor"), 1);
         let text = format!("{} has its only replica on {broker}", self.partition_name(at));
@@ -208,10 +221,15 @@ impl<'a> Inspector<'a> {
             let text = format!("{} has no leader, and {rest}", self.partition_name(at));
             Chain::new(CauseKind::NoLeader, text).about(&at.topic).naming(names())
         };
-        let unclean = self.topic_setting(&at.topic, "unclean.leader.election.enable");
+        let unclean = self.unclean_elections(&at.topic);
         let waits = format!("waits for {}", condense::list(names(), " or "));
         let chain = match (state.replicas.as_slice(), candidates) {
             ([only], _) => self.only_replica(at, &self.node_name(*only)),
+            (all, _) if unclean.is("true") && !all.iter().any(|id| self.could_lead(*id)) => {
+                let text = format!("{} has no leader, and waits for any replica", self.partition_name(at));
+                let replicas = all.iter().map(|id| self.node_name(*id));
+                Chain::new(CauseKind::NoLeader, text).about(&at.topic).naming(replicas).setting(unclean)
+            }
             (_, []) => {
                 no_leader("no replica is known to have all committed records".to_owned()).setting(unclean)
             }

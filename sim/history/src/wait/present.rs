@@ -1,7 +1,7 @@
 //! Everything that waits at this moment, however briefly. An outage begins only after a second.
 
 use client::{Process, TopicPartition};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use world::{ProcId, SimTime};
 
 use super::{Chain, Inspector};
@@ -12,13 +12,16 @@ const MAX_BATCHES: usize = 256;
 const MAX_NUMBERS: usize = 32;
 
 /// What waits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitKind {
     Message,
     Consumer,
     Partition,
     Quorum,
+    /// A kind that a later build has added. It is never written.
+    #[serde(other)]
+    Unread,
 }
 
 pub(crate) struct PresentWait {

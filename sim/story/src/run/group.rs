@@ -58,14 +58,14 @@ struct Handling {
 }
 
 /// Consecutive records of a poll.
-struct Batch {
-    polled: Micros,
+pub(super) struct Batch {
+    pub polled: Micros,
     /// The time at which their processing began, which takes `each` for a record.
-    at: Micros,
-    process: usize,
-    partition: usize,
-    offsets: std::ops::RangeInclusive<i64>,
-    each: Micros,
+    pub at: Micros,
+    pub process: usize,
+    pub partition: usize,
+    pub offsets: std::ops::RangeInclusive<i64>,
+    pub each: Micros,
 }
 
 impl Run {
@@ -289,7 +289,7 @@ fn highest(mut points: Vec<(Micros, i64)>) -> Vec<(Micros, i64)> {
 }
 
 /// Returns the polls, each at the time at which its processing began.
-fn batches(document: &Document) -> Result<Vec<Batch>, FilmError> {
+pub(super) fn batches(document: &Document) -> Result<Vec<Batch>, FilmError> {
     let slow =
         document.rows(&document.processing, ["at", "process", "partition", "offset", "delay", "each"])?;
     let times: BTreeMap<[i64; 4], (Micros, Micros)> = slow

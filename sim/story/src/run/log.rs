@@ -23,6 +23,12 @@ pub struct Piece {
     pub epoch: i64,
 }
 
+impl Piece {
+    pub fn has(&self, offset: i64, epoch: i64) -> bool {
+        self.epoch == epoch && (self.first..self.next).contains(&offset)
+    }
+}
+
 /// Records that a log has lost at one time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
@@ -47,6 +53,8 @@ pub struct Log {
     pub watermark: Curve,
     /// The number of records that compaction has removed.
     pub compacted: Curve,
+    /// The offset below which the records would survive a power loss. Only lessons and sessions record it.
+    pub flushed: Curve,
     pub removals: Vec<Removal>,
     /// The intervals in which the broker has no role for the replica: it is down, has not loaded the metadata yet, or the
     /// log is offline.

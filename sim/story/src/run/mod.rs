@@ -2,6 +2,7 @@
 
 mod group;
 mod lane;
+pub(crate) mod letters;
 pub mod log;
 mod owners;
 mod partition;
@@ -13,7 +14,8 @@ mod transactions;
 
 use broker_core::event::ConfigResource;
 use history::film::format::{
-    AcksChange, Client, Document, Fact, FilmError, Focus, HostFault, Intercept, Kind, Link, Node, Outage,
+    AcksChange, Client, Document, Fact, FilmError, FilmTimer, FilmWait, Focus, HostFault, Intercept, Kind,
+    Link, Node, Outage,
 };
 
 use crate::curve::{Count, Curve};
@@ -21,6 +23,7 @@ use crate::spans::Micros;
 pub use group::{Group, Skipped};
 pub use history::film::format::Reason;
 pub use lane::Lane;
+use letters::Letters;
 pub use owners::Owner;
 pub use partition::{Commit, Leadership, Partition, ReplicaState};
 pub use process::{Process, Status};
@@ -62,6 +65,13 @@ pub struct Run {
     pub groups: Vec<Group>,
     /// One for each cluster.
     pub quorums: Vec<Quorum>,
+    /// The time of the loss of each message whose fate is lost, in the order of the film's table.
+    pub(crate) loss_times: Vec<Micros>,
+    /// `None` if the run has too many messages to name them.
+    pub(crate) letters: Option<Letters>,
+    /// Only lessons and sessions have waits and timers.
+    pub(crate) waits: Vec<FilmWait>,
+    pub(crate) timers: Vec<FilmTimer>,
     curves: Vec<Curve>,
 }
 
@@ -94,6 +104,10 @@ impl Run {
             topics: Vec::new(),
             groups: Vec::new(),
             quorums: Vec::new(),
+            loss_times: Vec::new(),
+            letters: None,
+            waits: std::mem::take(&mut document.waits),
+            timers: std::mem::take(&mut document.timers),
             // The default count is always 0.
             curves: vec![Curve::default()],
         };
@@ -102,6 +116,7 @@ impl Run {
         run.read_transactions(&document)?;
         run.read_groups(&document)?;
         run.read_quorums(&document);
+        run.letters = run.read_letters(&document)?;
         let commits = document.rows(&document.commits, ["at", "partition", "offset"])?;
         document.traces.into_iter().for_each(|trace| run.read_lane(trace, &commits));
         Ok(run)

@@ -308,6 +308,7 @@ impl Run {
             starts: Vec<(Micros, i64)>,
             watermarks: Vec<(Micros, i64)>,
             compacted: Vec<(Micros, i64)>,
+            flushed: Vec<(Micros, i64)>,
             offline: Vec<Micros>,
             fetch_errors: Vec<(Micros, String)>,
         }
@@ -335,6 +336,9 @@ impl Run {
         for [at, process, partition, offset] in document.rows(&document.watermarks, offsets)? {
             logs.entry(key(process, partition)).or_default().watermarks.push((at, offset));
         }
+        for [at, process, partition, offset] in document.rows(&document.flushed, offsets)? {
+            logs.entry(key(process, partition)).or_default().flushed.push((at, offset));
+        }
         let ranges = ["at", "process", "partition", "first", "last"];
         for [at, process, partition, first, last] in document.rows(&document.compactions, ranges)? {
             logs.entry(key(process, partition)).or_default().compacted.push((at, last - first + 1));
@@ -355,6 +359,7 @@ impl Run {
                 log.start = Curve::of_values(rows.starts);
                 log.watermark = Curve::of_values(rows.watermarks);
                 log.compacted = Curve::sum(rows.compacted);
+                log.flushed = Curve::of_values(rows.flushed);
                 log.fetch_errors = rows.fetch_errors;
                 (log.closed, log.offline) = self.closed_intervals(partition, *broker, &rows.offline);
                 partition.logs.insert(*broker, log);

@@ -13,6 +13,8 @@ use crate::spans::{self, Micros, Span};
 pub struct Message {
     /// An index into the run's processes.
     pub producer: usize,
+    /// Its number among the messages of its producer.
+    pub number: i64,
     pub partition: Option<usize>,
     pub offset: Option<i64>,
     pub made: Micros,
@@ -93,6 +95,7 @@ impl Run {
             topics[partition.topic].partitions.push(partition.index);
         }
         let messages = self.read_messages(document)?;
+        self.loss_times = messages.iter().filter_map(|message| message.lost).collect();
         for own in messages.chunk_by(|one, next| one.producer == next.producer) {
             // A message that was never sent has no partition. It belongs to the topic of the one before it.
             let topic_of = |message: &Message| Some(self.partitions[message.partition?].topic);
@@ -169,12 +172,14 @@ impl Run {
         ];
         let table = &document.messages;
         let keys = document.rows(Some(table).filter(|table| table.get("key").is_some()), ["key"])?;
-        let rows = document.rows(table, ["process", "partition", "offset", "made", "answered", "fate"])?;
+        let columns = ["process", "number", "partition", "offset", "made", "answered", "fate"];
+        let rows = document.rows(table, columns)?;
         let known = |value: i64| (value >= 0).then_some(value);
         let messages = rows.into_iter().enumerate().map(
-            |(index, [process, partition, offset, made, answered, fate])| {
+            |(index, [process, number, partition, offset, made, answered, fate])| {
                 let mut message = Message {
                     producer: process as usize,
+                    number,
                     partition: known(partition).map(|index| index as usize),
                     offset: known(offset),
                     made,
@@ -184,9 +189,10 @@ impl Run {
                     key: keys.get(index).and_then(|[key]| known(*key)),
                     lost: None,
                 };
-                if let Some(partition) = message.partition.filter(|_| message.fate == Fate::Lost) {
-                    message.lost =
-                        Some(self.loss_time(&self.partitions[partition], message.offset, answered.max(0)));
+                if message.fate == Fate::Lost {
+                    let time =
+                        |index| self.loss_time(&self.partitions[index], message.offset, answered.max(0));
+                    message.lost = Some(message.partition.map_or(self.end, time));
                 }
                 message
             },

@@ -6,7 +6,7 @@ use crate::film::format::Micros;
 use crate::wait::{TimerKind, WaitKind};
 
 /// A timer that is running out from `since` to `until`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FilmTimer {
     pub kind: TimerKind,
     pub owner: String,
@@ -15,19 +15,20 @@ pub struct FilmTimer {
     pub partition: Option<u32>,
     pub started: Micros,
     pub deadline: Micros,
+    #[serde(skip_deserializing)]
     pub setting: &'static str,
     pub since: Micros,
     pub until: Option<Micros>,
 }
 
 /// Why something waits at one moment.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FilmWait {
     pub at: Micros,
     pub kind: WaitKind,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub process: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub numbers: Vec<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<u32>,
@@ -35,16 +36,17 @@ pub struct FilmWait {
 }
 
 /// A [`account::Cause`] without its words.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FilmCause {
-    pub kind: &'static str,
+    /// The name of an [`account::CauseKind`].
+    pub kind: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actor: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setting: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<usize>,

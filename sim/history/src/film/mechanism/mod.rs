@@ -226,7 +226,7 @@ impl FilmBuilder {
         let partition = self.index_in(cluster, wait.partition);
         let timers = wait.chain.timers().to_vec();
         let link = |cause: Cause| FilmCause {
-            kind: cause.kind.name(),
+            kind: cause.kind.name().to_owned(),
             deadline: self.deadline_of(&cause, partition, &timers),
             actor: cause.actor.or(cause.nodes.first().cloned()),
             setting: cause.setting.as_ref().map(|setting| setting.name.clone()),

@@ -196,6 +196,24 @@ impl Pattern {
     }
 }
 
+impl std::str::FromStr for Pattern {
+    type Err = String;
+
+    /// Reads a literal string, or a regular expression between slashes.
+    fn from_str(text: &str) -> Result<Pattern, String> {
+        let source = text.strip_prefix('/').and_then(|t| t.strip_suffix('/')).filter(|t| !t.is_empty());
+        let Some(source) = source else { return Ok(Pattern::Text(text.to_owned())) };
+
+        // Match line by line, as a reader would expect: `.` stops at a line break, and `^` and `$` match at
+        // the ends of each line.
+        regex::RegexBuilder::new(source).multi_line(true).build().map(Pattern::Regex).map_err(|error| {
+            let message = error.to_string();
+            let last = message.lines().last().unwrap_or("").trim().trim_start_matches("error: ");
+            format!("{text} is not a regular expression: {last}")
+        })
+    }
+}
+
 impl std::fmt::Display for Pattern {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -377,21 +395,7 @@ pub(crate) fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> 
 }
 
 fn pattern(tree: &Tree) -> Result<Pattern, Diagnostic> {
-    let text = read::text(tree)?;
-    match text.strip_prefix('/').and_then(|t| t.strip_suffix('/')).filter(|t| !t.is_empty()) {
-        None => Ok(Pattern::Text(text.to_owned())),
-        // Match line by line, as a reader would expect: `.` stops at a line break, and `^` and `$` match at
-        // the ends of each line.
-        Some(source) => match regex::RegexBuilder::new(source).multi_line(true).build() {
-            Ok(regex) => Ok(Pattern::Regex(regex)),
-            Err(e) => {
-                let message = e.to_string();
-                let last =
-                    message.lines().last().unwrap_or("").trim().trim_start_matches("error: ").to_owned();
-                Err(tree.error(format!("{text} is not a regular expression: {last}")))
-            }
-        },
-    }
+    read::text(tree)?.parse().map_err(|error: String| tree.error(error))
 }
 
 /// Rejects characters that word processors substitute, since no shell would split such a line as intended.
