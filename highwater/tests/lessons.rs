@@ -181,6 +181,23 @@ fn learn(folder: &Path, keys: Value, options: &[&str]) -> (i32, String) {
 }
 
 #[test]
+fn a_personal_check_is_rehearsed_with_each_choice() {
+    let folder = folder("lessons-choices");
+    let keys = task_with(json!({ "choices": { "id": [1, 2] }, "steps": [{ "kill": "broker-{id}" }] }));
+    assert_eq!(learn(&folder, keys.clone(), &[]).0, 0);
+
+    let mut personal = keys;
+    personal["chapter"]["personal"] = true.into();
+    let (code, printed) = learn(&folder, personal, &[]);
+    assert!(code == 1 && printed.contains("broker-2") && printed.contains("their value 2 on"), "{printed}");
+
+    let mut same_for_all = task_with(json!({}));
+    same_for_all["chapter"]["personal"] = true.into();
+    let (code, printed) = learn(&folder, same_for_all, &[]);
+    assert!(code == 0 && printed.contains("only the seed of this chapter is personal"), "{printed}");
+}
+
+#[test]
 fn a_mistake_in_a_chapter_is_refused_with_its_place() {
     let folder = folder("lessons-mistakes");
     let goal = |goal: Value| task_with(json!({ "goals": [goal] }));
@@ -198,6 +215,19 @@ fn a_mistake_in_a_chapter_is_refused_with_its_place() {
         (task_with(json!({ "set": { "/cluster/brokrs": 2 } })), r#"did you mean "brokers"?"#),
         (task_with(json!({ "set": { "/steps": [] } })), "no part of the start of a tab"),
         (task_with(json!({ "controls": ["cluster"] })), "marked on its own cluster"),
+        (json!({ "chapter": { "try": { "from": "Loko" } } }), "no stop of the scenario's own steps"),
+        (task_with(json!({ "choices": { "id": "1-3" } })), "expected the values of a choice"),
+        (task_with(json!({ "choices": { "id": "1..4000000000" } })), "more than 1000 values"),
+        (task_with(json!({ "choices": { "a, b": [1] } })), "found 1 values, expected at least 2"),
+        (task_with(json!({ "choices": { "a b": [1, 2] } })), "expected the name of a choice"),
+        (task_with(json!({ "choices": { "a, a": [1, 2] } })), "there are two choices"),
+        (task_with(json!({ "choices": { "node": [1] }, "hint": "Start {nod}" })), r#"did you mean "node"?"#),
+        (task_with(json!({ "choices": { "a": [[1]] }, "hint": "{a}" })), "cannot be part of a text"),
+        (
+            task_with(json!({ "choices": { "a": [{ "b": 1 }, {}] }, "hint": "{a.b}" })),
+            "value 2 of the choice",
+        ),
+        (goal(json!({ "label": "a", "relative": true, "violation": "duplicate" })), "has no running count"),
         (task_with(json!({ "goals": [] })), "this task has no goal"),
         (task_with(json!({ "invariants": [{ "label": "up" }] })), "the same label twice"),
         (task_with(json!({ "invariants": [{ "label": "a" }] })), "this invariant has no condition"),

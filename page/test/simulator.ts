@@ -9,6 +9,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Browser, Page } from "playwright-core";
+import { type Call, Runner } from "../src/runner/runner.ts";
 import { MODULE, type Opened, open, PROGRAM, pageWithModule } from "./browser.ts";
 
 export const IS_WASM = process.env.SIMULATOR === "wasm";
@@ -40,6 +41,20 @@ export async function serveWith(command: "ui" | "learn", ...args: string[]): Pro
     await exited;
   };
   return { url: String(line).slice("Open ".length), stop };
+}
+
+/** Returns the page's interface to a server, without a browser. A refusal or a crash fails the test. */
+export function runnerOf(server: Server | null): Pick<Runner, "play" | "task"> {
+  const send = async (call: Call, body: object) => {
+    const { origin, hash } = new URL(server?.url ?? "");
+    const headers = { Authorization: `Bearer ${hash.replace("#token=", "")}` };
+    const response = await fetch(`${origin}/v1/${call}`, { method: "POST", headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    assert.doesNotMatch(text, /^\{"(refused":\{|crash")/);
+    return text;
+  };
+  const runner = new Runner({ send, stop: () => {} });
+  return { play: runner.play.bind(runner), task: runner.task.bind(runner) };
 }
 
 export async function startSimulator(): Promise<Server> {

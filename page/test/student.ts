@@ -194,10 +194,10 @@ export function seen(page: Page) {
 
 export const isSolved = (page: Page) => has(page, '.ticks[data-solved="true"]');
 
-/** Returns the path of the downloaded file. */
-export async function handIn(page: Page, student: string): Promise<string> {
+/** Returns the path of the downloaded file. A personal course knows the name already. */
+export async function handIn(page: Page, student?: string): Promise<string> {
   await click(page, control("hand_in"));
-  await page.fill('[name="student"]', student);
+  if (student !== undefined) await page.fill('[name="student"]', student);
   return download(page, "Save the file");
 }
 

@@ -141,7 +141,9 @@ test("work survives a change of tab, of stop and of chapter, and a reload", asyn
   await page.reload();
   await shows(page, "type");
   assert.deepEqual(await seen(page), shared);
+  assert.equal(await has(page, control("insert")), false, "The prompts describe another cluster.");
   await press(page, "own_cluster");
+  assert.equal(await has(page, control("insert")), true);
   assert.deepEqual((await seen(page)).isr["orders-0"], [1, 2, 3]);
 
   await openChapter(page, NETWORK);
@@ -206,6 +208,47 @@ test("the keyboard reaches each tab, and the end of each leads to the next", asy
   }
   // The third chapter has neither Watch nor Try.
   assert.deepEqual([tabs, problems], [["Watch", "Try", "Type", "Check", "Type", "Check"], []]);
+});
+
+test("Next leads to the cluster that Try describes, and another stop has only the invitation", async (context) => {
+  const alerts = await startCourse("lesson-19-alerts");
+  context.after(alerts.stop);
+  const { page, problems } = await visit(browser, alerts.url);
+  const state = async () => [await headline(page), (await seen(page)).leader["orders-0"]];
+  while (!(await has(page, '[data-tab="try"]'))) {
+    await page.keyboard.press("PageDown");
+    await idle(page);
+  }
+  assert.deepEqual(await state(), ["End the worst night.", 1]);
+  await page.reload();
+  await shows(page, "try");
+  assert.deepEqual(await state(), ["End the worst night.", 1]);
+
+  await openTab(page, "watch");
+  await click(page, ".dots button:last-child");
+  await openTab(page, "try");
+  assert.deepEqual(await state(), ["Break it yourself.", null]);
+  await page.reload();
+  await shows(page, "try");
+  assert.deepEqual(await state(), ["Break it yourself.", null]);
+
+  await press(page, "own_cluster");
+  assert.deepEqual([await state(), problems], [["End the worst night.", 1], []]);
+});
+
+test("a Check that can no longer be solved says so, and offers a new start", async (context) => {
+  const disk = await startCourse("lesson-15-disk");
+  context.after(disk.stop);
+  const { page } = await visit(browser, disk.url);
+  await openTab(page, "check");
+  const offer = `${control("restart")}.main`;
+  assert.equal(await has(page, offer), false);
+
+  await perform(page, ...proofOf("lesson-15-disk").wrong[1]);
+  await keepScreenshot(page, "dead-end");
+  assert.match(await page.locator(".foot .problem").innerText(), /“one is lost.*” can no longer be reached/);
+  await click(page, offer);
+  assert.deepEqual([await page.locator(".foot .problem").innerText(), await has(page, offer)], ["", false]);
 });
 
 test("a student chooses the cluster, holds a request, visits a lab and Details, and comes back", async () => {

@@ -9,17 +9,18 @@ import { basename } from "node:path";
 import { after, test } from "node:test";
 import { lostNames, pictureAt } from "../src/cluster/picture.ts";
 import { readFilmText } from "../src/film/read.ts";
+import { chapterOf } from "../src/learn/chapter.ts";
 import { stopsOf } from "../src/learn/stops.ts";
 import { type Input, SessionConnection, type Start } from "../src/play/connection.ts";
 import { handInFile, type Marks } from "../src/play/marks.ts";
 import { startAt } from "../src/play/starts.ts";
 import type { Run } from "../src/run/run.ts";
 import { readScenario } from "../src/scenario/scenario.ts";
-import { PROGRAM, skipWithout } from "./browser.ts";
+import { PROGRAM, scenarioFile, skipWithout } from "./browser.ts";
 import { gradeText } from "./grade.ts";
 import { LESSON_FILES, runOf } from "./lesson-runs.ts";
 import { type Claim, proofOf } from "./proofs.ts";
-import { serve } from "./simulator.ts";
+import { runnerOf, serve } from "./simulator.ts";
 
 interface ChapterTabs {
   readonly type?: { readonly prompts?: readonly { readonly type?: string }[] };
@@ -31,15 +32,7 @@ const skip = skipWithout("highwater", existsSync(PROGRAM));
 const server = skip ? null : await serve();
 after(() => server?.stop());
 
-async function play(body: object): Promise<string> {
-  const { origin, hash } = new URL(server?.url ?? "");
-  const headers = { Authorization: `Bearer ${hash.replace("#token=", "")}` };
-  const response = await (
-    await fetch(`${origin}/v1/play`, { method: "POST", headers, body: JSON.stringify(body) })
-  ).text();
-  assert.doesNotMatch(response, /^\{"(refused":\{|crash")/);
-  return response;
-}
+const { play } = runnerOf(server);
 
 const startOf = (file: string, tab: Start["tab"]): Start => ({
   seed: SEED,
@@ -88,6 +81,10 @@ async function assertAttempt(file: string, inputs: readonly Input[], isSolution:
   let marks = await session.mark();
   let story = "";
   for (const input of inputs) {
+    assert.ok(
+      !(isSolution && marks.dead_end) || input.kind === "back",
+      `A solution leads through no dead end.\n${story}`,
+    );
     const { output, film } = await session.apply([input]);
     marks = await session.mark();
     const ticks = marks.goals.map(({ reached }) => (reached ? "✓" : "○")).join("");
@@ -104,12 +101,45 @@ async function assertAttempt(file: string, inputs: readonly Input[], isSolution:
   return marks;
 }
 
+const WAIT: Input = { kind: "wait", ms: 60_000 };
+const send = (name: string): Input => ({ kind: "send", target: "shop", name });
+/** What a student may do before reading the task. */
+const FIRST_MOVES: Record<string, Input[]> = {
+  "a message": [send("X")],
+  "two messages": [send("X"), send("Y")],
+  "a minute": [WAIT],
+  "a message and a minute": [send("X"), WAIT],
+};
+
+async function pictureOfStart(start: Start) {
+  const run = readFilmText((await new SessionConnection({ play }, start).apply([])).film);
+  return pictureAt(run, run.end);
+}
+
 for (const file of LESSON_FILES) {
   const name = basename(file, ".json");
   const tabs = (readScenario(readFileSync(file, "utf8")).chapter ?? {}) as ChapterTabs;
   const proof = proofOf(name);
 
   for (const claim of proof.claims) test(`${name}, Try: ${claim.says}`, { skip }, () => assertClaim(file, claim));
+
+  const chapter = chapterOf({ name, text: readFileSync(file, "utf8") });
+  const written = chapter.try;
+  if (written?.show) {
+    test(`${name}, Try: its words are borne out from its own start, a healthy cluster`, { skip }, async () => {
+      const run = runOf(file, "--seed", SEED);
+      const start = stopsOf(run).find(({ headline }) => headline === written.from) ?? stopsOf(run)[0];
+      const quoting = proof.claims.filter(({ says }) => `${written.show} ${written.note}`.includes(says));
+      assert.deepEqual(
+        new Set(quoting.map(({ variant, stop }) => `${variant} ${stop}`)),
+        new Set([`null ${start.headline}`]),
+      );
+
+      const { nodes, partitions } = await pictureOfStart(startAt(run, start.at));
+      assert.deepEqual(new Set(nodes.map(({ status }) => status)), new Set(["running"]));
+      assert.ok(partitions.every(({ isr, replicas }) => isr.length === replicas.length));
+    });
+  }
 
   // `highwater learn` checks their `prints`.
   if (tabs.type !== undefined) {
@@ -136,9 +166,22 @@ for (const file of LESSON_FILES) {
   test(`${name}, Check: solved by its solution`, { skip }, async () => {
     await assertAttempt(file, proof.solution, true);
   });
+  for (const [moves, inputs] of Object.entries(FIRST_MOVES)) {
+    const sends = inputs.some(({ kind }) => kind === "send");
+    // The producer of this chapter sends by itself, so there is no button Send.
+    if (sends && !chapter.text.includes('"count": 0')) continue;
+    test(`${name}, Check: still solved after ${moves}`, { skip }, async () => {
+      await assertAttempt(file, [...inputs, ...((sends && proof.afterSending) || []), ...proof.solution], true);
+    });
+  }
   for (const [index, inputs] of proof.wrong.entries()) {
     test(`${name}, Check: unsolved after wrong attempt ${index + 1}`, { skip }, async () => {
-      await assertAttempt(file, inputs, false);
+      if (!(await assertAttempt(file, inputs, false)).dead_end) return;
+
+      const session = new SessionConnection({ play }, startOf(file, "check"));
+      await session.apply([...inputs, ...proof.solution, WAIT]);
+      const { solved, dead_end } = await session.mark();
+      assert.deepEqual({ solved, dead_end }, { solved: false, dead_end: true }, "A dead end stays one.");
     });
   }
 }
@@ -189,4 +232,65 @@ test("clicks and typed commands count the same faults, and no repair is one", { 
   for (const [faults, inputs] of cases) {
     assert.equal((await assertAttempt(file, inputs, false)).faults, faults, JSON.stringify(inputs));
   }
+});
+
+/** Returns the path of a chapter with these goals, in whose set-up A is sent. */
+function chapterWith(goals: object[]): string {
+  const { cluster, topics, clients } = readScenario(readFileSync("../scenarios/lessons/lesson-01-log.json", "utf8"));
+  const check = { show: "Count.", steps: [{ send: "A" }, { wait: "1s" }], goals };
+  return scenarioFile({ cluster, topics, clients, steps: [], chapter: { check } });
+}
+
+const messages = (count: number) => [..."BCDE"].slice(0, count).map(send);
+const crash = (target: string): Input => ({ kind: "kill", target });
+const DOWN = { node: "broker-3", state: "down" };
+
+test("a relative goal counts from the goal before it", { skip }, async () => {
+  const file = chapterWith([
+    { label: "one more", relative: true, expect: { client: "shop", acked: 1 } },
+    { label: "down", expect: DOWN },
+    { label: "two more", relative: true, expect: { client: "shop", sent: 2 } },
+  ]);
+  const reached = async (inputs: Input[]) =>
+    (await assertAttempt(file, inputs, false)).goals.filter((goal) => goal.reached).length;
+
+  assert.equal(await reached([WAIT]), 0);
+  assert.equal(await reached([...messages(3), crash("broker-3"), send("X")]), 2);
+  await assertAttempt(file, [...messages(3), crash("broker-3"), send("X"), send("Y")], true);
+});
+
+test("a goal is out of reach once a count is above all that it accepts", { skip }, async () => {
+  const cases: [accepted: unknown, lastPossible: number][] = [
+    [2, 2],
+    [{ at_least: 2, at_most: 3 }, 3],
+    [{ not: { at_least: 3 } }, 2],
+    [{ at_most: 3, not: 3 }, 2],
+    [{ not: 2 }, Infinity],
+    [{ at_least: 9 }, Infinity],
+  ];
+  for (const [sent, lastPossible] of cases) {
+    const file = chapterWith([
+      { label: "down", expect: DOWN },
+      { label: "count", expect: { client: "shop", sent } },
+    ]);
+    const session = new SessionConnection({ play }, startOf(file, "check"));
+    for (const [index, input] of messages(3).entries()) {
+      await session.apply([input]);
+      const { dead_end, goals } = await session.mark();
+      const isPassed = index + 2 > lastPossible;
+      assert.deepEqual([dead_end, goals[1].out_of_reach], [isPassed, isPassed], `${JSON.stringify(sent)}, ${index}`);
+    }
+  }
+});
+
+test("a loss is a dead end only when no replica has the message", { skip }, async () => {
+  const file = chapterWith([{ label: "all kept", expect: [DOWN, { client: "shop", lost: 0 }] }]);
+  const cut: Input = { kind: "cut_from_nodes", target: "broker-1" };
+  const loss: Input[] = [{ kind: "acks", target: "shop", acks: "1" }, cut, send("B"), WAIT];
+  assert.equal((await assertAttempt(file, loss, false)).dead_end, false);
+
+  const healed: Input[] = [...loss, { kind: "heal", target: "broker-1" }, WAIT];
+  assert.equal((await assertAttempt(file, healed, false)).dead_end, true);
+  // This has the name of the lost message, but is another.
+  assert.equal((await assertAttempt(file, [...healed, send("B"), WAIT], false)).goals[0].out_of_reach, true);
 });

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 static BUILT_IN: [(&str, Dir<'_>); 4] = [
     ("labs", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/labs")),
     ("anomalies", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/anomalies")),
-    ("lessons", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/lessons")),
+    // build.rs says why these are copies.
+    ("lessons", include_dir!("$OUT_DIR/lessons")),
     ("challenges", include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/challenges")),
 ];
 

@@ -36,6 +36,8 @@ pub enum Call {
     Run,
     /// Starts, continues or reads a session of free play.
     Play,
+    /// Responds with the text and the seed of a chapter's Check for one student.
+    Task,
     /// Ends the run or the command that is in progress for `{"page": …}`.
     Stop,
     /// Responds with `{}`, which shows that the simulator can be reached.
@@ -43,13 +45,14 @@ pub enum Call {
 }
 
 impl Call {
-    pub const ALL: [Call; 5] = [Call::Scenarios, Call::Run, Call::Play, Call::Stop, Call::Ping];
+    pub const ALL: [Call; 6] = [Call::Scenarios, Call::Run, Call::Play, Call::Task, Call::Stop, Call::Ping];
 
     pub fn name(self) -> &'static str {
         match self {
             Call::Scenarios => "scenarios",
             Call::Run => "run",
             Call::Play => "play",
+            Call::Task => "task",
             Call::Stop => "stop",
             Call::Ping => "ping",
         }
@@ -88,6 +91,7 @@ impl Simulator {
             Call::Scenarios => Ok(self.catalog.to_json()),
             Call::Run => self.run(&parse(body)?),
             Call::Play => self.play(parse(body)?),
+            Call::Task => self.own_task(&parse(body)?),
             Call::Stop => Ok(self.work.stop(&parse(body)?)),
             Call::Ping => Ok("{}".to_owned()),
         }));

@@ -1,6 +1,7 @@
 //! Starts the tab Type or Check of a chapter, and answers with the ticks of a Check. `page/src/play/marks.ts` has their type.
 
-use scenario::chapter::Tab;
+use scenario::chapter::{Tab, seed_of_student};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use shell::Shell;
 use shell::grade::{Attempt, GoalResult, Marker};
@@ -15,7 +16,28 @@ pub struct SessionTask {
     marker: Marker,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TaskRequest {
+    /// The name and the text of a chapter.
+    name: String,
+    text: String,
+    /// Without a student, the Check has its first choices.
+    student: Option<String>,
+}
+
 impl Simulator {
+    /// Returns `{text, seed}`: the chapter without placeholders, and the seed of the student or null.
+    pub(crate) fn own_task(&self, request: &TaskRequest) -> Result<String, RequestError> {
+        let file = self.parse(&request.name, &request.text)?;
+        let student = request.student.as_deref();
+        let own = student.map_or_else(|| file.with_first_choices(), |name| file.for_student(name));
+        let own = own.map_err(|error| RequestError::plain(error.to_string()))?;
+
+        let seed = student.map(|name| seed_of_student(name).to_string());
+        Ok(json!({ "text": own.text, "seed": seed }).to_string())
+    }
+
     /// Returns a shell after the set-up of a tab, and the tab's task if it has one.
     pub(crate) fn start_tab(
         &self,
@@ -44,10 +66,18 @@ impl SessionTask {
         let attempt = shell.attempt().expect("the shell has started with this task");
         let grade = self.marker.mark(&attempt);
 
-        let goal = |goal: &GoalResult| json!({ "label": goal.text, "reached": goal.at.is_some(), "found": goal.found });
+        let goal = |goal: &GoalResult| {
+            json!({
+                "label": goal.text,
+                "reached": goal.at.is_some(),
+                "out_of_reach": goal.is_out_of_reach,
+                "found": goal.found,
+            })
+        };
         let goals: Value = grade.results.iter().map(goal).collect();
         let marks = json!({
             "solved": grade.is_solved(),
+            "dead_end": grade.is_dead_end(),
             "goals": goals,
             "invariants": grade.invariants,
             "forbidden": grade.forbidden,

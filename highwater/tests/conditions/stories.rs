@@ -71,7 +71,7 @@ fn values(field: &Measurable) -> (Story, Value, Value) {
         (Partition, "isr_size") => above(Busy, 3),
         (Partition, "elr") => (Degraded, json!([]), json!([3])),
         (Partition, "replicas") => (Busy, json!([1, 2, 3]), json!([3, 2, 1, 4])),
-        (Partition, "leader_epoch") => above(Lossy, 0),
+        (Partition, "leader_epoch" | "uncommitted") => above(Lossy, 0),
         (Partition, "same_log") => (Lossy, json!(true), json!(false)),
         (Partition, "log_end" | "high_watermark")
         | (Client, "sent" | "acked" | "received" | "processed")

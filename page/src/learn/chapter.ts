@@ -27,6 +27,11 @@ interface Playable extends Words {
   readonly controls: readonly string[] | null;
 }
 
+interface TryTab extends Playable {
+  /** The headline of the stop that its words describe, or "" for the first stop. */
+  readonly from: string;
+}
+
 export interface Task extends Playable {
   readonly hint: string;
   readonly maxFaults: number | null;
@@ -41,9 +46,13 @@ export interface Chapter extends Wording {
   readonly isWritten: boolean;
   /** A tab that the chapter lacks is false or null. */
   readonly watch: boolean;
-  readonly try: Playable | null;
+  readonly try: TryTab | null;
   readonly type: readonly Prompt[] | null;
   readonly check: Task | null;
+  /** True if the Check has placeholders in `text`. own-task.ts has them filled. */
+  readonly hasChoices: boolean;
+  /** True if the seed and the choices of the Check follow from the student's name. */
+  readonly isPersonal: boolean;
   /** True if its only stop sets a challenge, so that there is nothing to learn without the simulator. */
   readonly isBareChallenge: boolean;
   readonly labs: readonly string[];
@@ -74,7 +83,7 @@ function readOrEmpty(text: string): Scenario {
   }
 }
 
-function readChapter(name: string, text: string): Chapter {
+export function readChapter(name: string, text: string): Chapter {
   const file = readOrEmpty(text);
   const tabs = fieldsOf(file.chapter);
   const stops = flat(file.steps).filter((step) => "show" in step);
@@ -94,9 +103,11 @@ function readChapter(name: string, text: string): Chapter {
     labels: file.labels as Wording["labels"],
     isWritten: stops.length > 0 || "chapter" in file,
     watch: stops.length > 0 || !("chapter" in file),
-    try: tabs.try === false ? null : playable(fieldsOf(tabs.try)),
+    try: tabs.try === false ? null : tryTab(fieldsOf(tabs.try)),
     type: isJsonObject(tabs.type) ? stepsIn(tabs.type.prompts).map(prompt) : null,
     check: task ? taskOf(task) : null,
+    hasChoices: Object.keys(fieldsOf(fieldsOf(tabs.check).choices)).length > 0,
+    isPersonal: tabs.personal === true,
     isBareChallenge: stops.length === 1 && "challenge" in stops[0],
     labs: texts(tabs.labs),
     replaces: texts(tabs.replaces),
@@ -115,6 +126,10 @@ const words = ({ show = "", note = "" }: Step): Words => ({ show: String(show), 
 
 function playable(fields: Step): Playable {
   return { ...words(fields), controls: "controls" in fields ? texts(fields.controls) : null };
+}
+
+function tryTab(fields: Step): TryTab {
+  return { ...playable(fields), from: String(fields.from ?? "") };
 }
 
 function prompt(fields: Step): Prompt {

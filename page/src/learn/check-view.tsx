@@ -47,7 +47,7 @@ export function CheckView({ desk }: { desk: Desk }) {
   const footer = (
     <>
       <div>
-        <RestartButtons desk={desk} />
+        <RestartButtons desk={desk} isDue={marks.dead_end} />
         {task.hint !== "" && !marks.solved && (
           <button
             type="button"
@@ -82,13 +82,16 @@ export function CheckView({ desk }: { desk: Desk }) {
 }
 
 /** Returns why no further click can solve the task, or "". */
-function obstacleOf({ forbidden, failed, invariants }: Marks): string {
+function obstacleOf({ forbidden, failed, invariants, goals }: Marks): string {
   if (forbidden !== null) {
     const step = "step" in forbidden ? forbidden.step : "";
     return label(`check.forbidden.${forbidden.kind}`, { step, count: "max" in forbidden ? forbidden.max : 0 });
   }
   if (failed !== null) return label("check.failed", { reason: failed });
-  return invariants.every(({ holds }) => holds) ? "" : label("check.broken_rule");
+  if (invariants.some(({ holds }) => !holds)) return label("check.broken_rule");
+
+  const missed = goals.find((goal) => goal.out_of_reach);
+  return missed === undefined ? "" : label("check.out_of_reach", { goal: missed.label });
 }
 
 const SIGNS = { holds: "✓ ", broken: "✕ ", reached: "✓ ", open: "○ " };
@@ -108,7 +111,7 @@ function Ticks({ marks, maxFaults, solution }: { marks: Marks; maxFaults: number
           marks.faults > maxFaults ? "broken" : "holds",
         )}
       {marks.invariants.map((invariant) => tick(invariant.label, invariant.holds ? "holds" : "broken"))}
-      {marks.goals.map((goal) => tick(goal.label, goal.reached ? "reached" : "open"))}
+      {marks.goals.map((goal) => tick(goal.label, goal.reached ? "reached" : goal.out_of_reach ? "broken" : "open"))}
       {solution === "solved" && !marks.solved && tick(label("check.kept"), "reached")}
       {solution === "outdated" && tick(label("check.outdated"), "open")}
     </ul>

@@ -4,12 +4,13 @@ import { useState } from "preact/hooks";
 import { label } from "../labels.ts";
 import { student } from "../lesson/progress.ts";
 import { Control } from "../play/controls.tsx";
-import { Dialog, Field } from "../play/dialog.tsx";
+import { Dialog } from "../play/dialog.tsx";
 import { handInFile } from "../play/marks.ts";
 import { save } from "../view/save.ts";
 import type { Chapter } from "./chapter.ts";
 import { numberedTitle, wholeCourse } from "./course.ts";
-import { isFinished, solutionOf, solutionState } from "./work.ts";
+import { NameInput } from "./name-form.tsx";
+import { homeworkName, isFinished, setHomeworkName, solutionOf, solutionState } from "./work.ts";
 
 /** `chapter` is the one on the screen, which need not be part of a course. */
 export function HandIn({ chapter }: { chapter?: Chapter }) {
@@ -33,28 +34,38 @@ interface FormProps {
 }
 
 function HandInForm({ tasks, shown, onClose }: FormProps) {
-  const solutions = tasks.flatMap((chapter) => solutionOf(chapter) ?? []);
+  const isPersonal = tasks.some((chapter) => chapter.isPersonal);
+  const fixedName = isPersonal ? homeworkName.value : "";
   const count = tasks.filter((chapter) => isFinished(chapter, "check")).length;
   const listed = tasks.filter((chapter) => solutionOf(chapter) !== null || chapter.name === shown?.name);
   const run = (data: FormData) => {
     student.value = String(data.get("student"));
-    const { file, text } = handInFile(student.value, solutions);
+    if (isPersonal) setHomeworkName(student.value);
+
+    const solutions = tasks.flatMap((chapter) => {
+      const solution = solutionOf(chapter);
+      return solution === null ? [] : [chapter.isPersonal ? { ...solution, personal: true } : solution];
+    });
+    const { file, text } = handInFile(isPersonal ? homeworkName.value : student.value, solutions);
     save(file, "application/json", text);
+  };
+  const rename = () => {
+    setHomeworkName("");
+    onClose();
   };
 
   return (
     <Dialog title={label("check.hand_in")} submit={{ text: label("check.save"), run }} onClose={onClose}>
       <p>{label("check.hand_in_note", { count, tasks: tasks.length })}</p>
-      <Field text={label("check.name")}>
-        <input
-          name="student"
-          required
-          pattern=".*\S.*"
-          maxLength={100}
-          autocomplete="name"
-          defaultValue={student.value}
-        />
-      </Field>
+      <NameInput name={fixedName || student.value} isFixed={fixedName !== ""} />
+      {fixedName !== "" && (
+        <p class="soft">
+          {label("check.rename_note")}{" "}
+          <button type="button" data-control="rename" onClick={rename}>
+            {label("check.rename")}
+          </button>
+        </p>
+      )}
       <ul>
         {listed.map((chapter) => (
           <li key={chapter.name} class="field">

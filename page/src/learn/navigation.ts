@@ -1,6 +1,6 @@
 /** Where the student is: which view, which chapter, which answer and which stop. The stop follows from the playhead. */
 
-import { batch, computed, effect, signal } from "@preact/signals";
+import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import { label, setWording } from "../labels.ts";
 import { describeError, isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
@@ -15,8 +15,19 @@ import { canLoad, course, courseSeed, knownRun, loadRun, remember, type Wanted }
 import { instant, play, stopMotion } from "./motion.ts";
 import { changeTimes } from "./script.ts";
 import { type Answer, isLesson, questionOf, stopsOf } from "./stops.ts";
-import { dropSessions, enter, openTab, type Place, place, tabsOf } from "./tabs.ts";
-import { changeWork, setFinished, workOf } from "./work.ts";
+import {
+  desk,
+  dropSessions,
+  enter,
+  hasOwnStart,
+  lacksName,
+  openTab,
+  type Place,
+  place,
+  slotOfStop,
+  tabsOf,
+} from "./tabs.ts";
+import { changeWork, homeworkName, setFinished, workOf } from "./work.ts";
 
 /** The reason why the last click had no effect, or "". */
 export const problem = signal("");
@@ -67,7 +78,10 @@ export async function applyTab(link = new URLSearchParams()): Promise<void> {
   if (view.peek() !== "lesson" || here?.tab !== "watch") return;
   const tabs = tabsOf(here.chapter);
   const tab = tabs.find((tab) => tab === link.get("tab")) ?? tabs[0];
-  if (tab !== "watch") await enter({ ...here, tab }, link.get("work"));
+  if (tab === "watch") return;
+
+  const wanted = { ...here, tab };
+  await enter(wanted, link.get("work") ?? (link.has("t") ? slotOfStop(wanted) : null));
 }
 
 function isCompared(): boolean {
@@ -123,6 +137,12 @@ export function startNavigation(): void {
     if (view.value !== "lesson" || current === null || isSession(current)) return;
     // Finding the changes takes a few frames, which the first motion should not have to wait for.
     setTimeout(() => changeTimes(current));
+  });
+  // A personal Check follows the name, which another tab of the browser can change too.
+  effect(() => {
+    const here = desk.value;
+    if (here === null || place.value !== here || view.value !== "lesson") return;
+    if (homeworkName.value !== "" && lacksName(here)) untracked(() => enter(here));
   });
   // The first call compiles the simulator of a file, in a worker. That is done before a student comes to Try.
   effect(() => {
@@ -286,7 +306,7 @@ export function promptIndex(chapter: Chapter): number {
 
 export function afterPrompt(here: Place): Next | null {
   const prompt = promptIndex(here.chapter) + 1;
-  if (prompt >= (here.chapter.type?.length ?? 0)) return afterTab(here);
+  if (!hasOwnStart(here) || prompt >= (here.chapter.type?.length ?? 0)) return afterTab(here);
   return { label: label("course.next"), go: () => changeWork(here.chapter, { prompt }) };
 }
 
@@ -305,7 +325,8 @@ export function goBack(): void {
   const tabs = tabsOf(chapter);
 
   if (tab === "watch" && origin !== null && origin.stop > 0) goToStop(origin.run, origin.stop - 1);
-  else if (tab === "type" && promptIndex(chapter) > 0) changeWork(chapter, { prompt: promptIndex(chapter) - 1 });
+  else if (tab === "type" && hasOwnStart(here) && promptIndex(chapter) > 0)
+    changeWork(chapter, { prompt: promptIndex(chapter) - 1 });
   else if (tabs.indexOf(tab) > 0) openTab(tabs[tabs.indexOf(tab) - 1]);
   else if (course.peek().length > 1) showContents();
 }

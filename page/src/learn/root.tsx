@@ -5,8 +5,9 @@ import { view } from "../view/state.ts";
 import { CheckView } from "./check-view.tsx";
 import { Contents } from "./contents.tsx";
 import { Frame } from "./frame.tsx";
+import { NameForm } from "./name-form.tsx";
 import { StopView } from "./stop-view.tsx";
-import { desk, type Place, place } from "./tabs.ts";
+import { desk, lacksName, type Place, place } from "./tabs.ts";
 import { TryView } from "./try-view.tsx";
 import { TypeView } from "./type-view.tsx";
 
@@ -23,6 +24,8 @@ export function Root() {
 function TabView({ place: { chapter, tab, origin } }: { place: Place }) {
   // A chapter without Watch is here only while its first session starts.
   if (tab === "watch") return origin !== null && chapter.watch ? <StopView run={origin.run} /> : null;
+  if (desk.value !== null && lacksName(desk.value)) return <NameForm />;
+
   const View = { try: TryView, type: TypeView, check: CheckView }[tab];
   return desk.value && <View desk={desk.value} />;
 }

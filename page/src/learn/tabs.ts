@@ -3,6 +3,8 @@
  *
  * Each start has a slot of its own: a stop of Watch, Type, Check, and a cluster that the student has chosen. So no
  * change of tab or stop discards work. Only "Start again" does, and even that leaves a solution, which work.ts keeps.
+ *
+ * A tab's *own* start is the one that its words describe. On any other, the views leave those words out.
  */
 
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
@@ -17,11 +19,14 @@ import { revealTab } from "../view/side-pane.tsx";
 import { currentSeed, linkTo, run, time, view } from "../view/state.ts";
 import { writeUrl } from "../view/url.ts";
 import { type Chapter, type ChapterTab, chapterOf, TABS } from "./chapter.ts";
+import { knownRun, loadRun } from "./course.ts";
 import { play, stopMotion } from "./motion.ts";
 import { hasChosenStop, isLoading, problem, showStop, stopIndex, whenLoaded } from "./navigation.ts";
+import { ownTask } from "./own-task.ts";
 import { stopsOf } from "./stops.ts";
 import {
   changeWork,
+  homeworkName,
   keepSolution,
   program,
   setFinished,
@@ -40,8 +45,21 @@ export interface Place {
   readonly origin: { readonly run: Run; readonly stop: number } | null;
 }
 
+/** A start, and the slot in which the work on it is stored. */
+interface Seat {
+  readonly slot: string;
+  readonly start: Start;
+}
+
+/** A place whose own start is known. In Check, its chapter has the student's own words. */
+interface ReadyPlace extends Place {
+  readonly own: Seat;
+  /** The name from which that start follows, or "". */
+  readonly student: string;
+}
+
 /** A place with a session. */
-export interface Desk extends Place {
+export interface Desk extends ReadyPlace {
   readonly slot: string;
   readonly session: Session;
 }
@@ -70,24 +88,76 @@ export function tabsOf(chapter: Chapter): ChapterTab[] {
   return TABS.filter((tab) => chapter[tab] && (tab === "watch" || canPlay));
 }
 
-/** Returns the slot of the start that belongs to a tab. */
-export function ownSlot({ tab, origin, seed }: Place): string {
-  return tab === "try" && origin !== null ? `${origin.run.digest}-${origin.stop}` : `${tab}-${seed}`;
+/** Applies a function at once to a value that is there, so that the screen does not wait for it. */
+function whenKnown<T, U>(value: T | Promise<T>, use: (known: T) => U): U | Promise<U> {
+  return value instanceof Promise ? value.then(use) : use(value);
 }
 
-function ownStart({ chapter: { name, text, watch }, tab, origin, seed }: Place): Start {
+/** Finds the own start of a tab. */
+function prepare(simulator: Runner, wanted: Place): ReadyPlace | Promise<ReadyPlace> {
+  const { chapter, tab, origin, seed } = wanted;
+  const { name, text } = chapter;
+  if (origin === null) return ofFreePlay(wanted);
+  if (tab === "type") return withSeat(wanted, { slot: `type-${seed}`, start: { seed, text, tab, name } });
+  if (tab === "check") {
+    return whenKnown(ownTask(simulator, chapter, seed), ({ chapter, text, seed, student }) => {
+      const own = { slot: `check-${seed}`, start: { seed, text, tab, name } };
+      return { ...wanted, chapter, own, student };
+    });
+  }
+
+  // The general invitation fits every cluster.
+  const { show, note, from } = chapter.try ?? {};
+  if (!(show || note || from)) return withSeat(wanted, seatAt(chapter, origin));
+
+  const question = { ...origin.run.lab, variant: null };
+  const watched = origin.run.lab.variant === null ? origin.run : (knownRun(question) ?? loadRun(question));
+  return whenKnown(watched, (run) => {
+    const stop = stopsOf(run).findIndex(({ headline }) => headline === from);
+    return withSeat(wanted, seatAt(chapter, { run, stop: Math.max(stop, 0) }));
+  });
+}
+
+const withSeat = (wanted: Place, own: Seat): ReadyPlace => ({ ...wanted, own, student: "" });
+
+function ofFreePlay(wanted: Place): ReadyPlace {
+  const { tab, seed } = wanted;
   // A lab sheet creates its own topics, so the shell of free play begins with an idle cluster.
-  if (origin === null) return tab === "try" ? { seed, text: JSON.stringify(PLAIN_SCENARIO) } : { seed };
-  if (tab === "type" || tab === "check") return { seed, text, tab, name };
-  return startAt(origin.run, watch ? stopsOf(origin.run)[origin.stop].at : origin.run.end);
+  const start = tab === "try" ? { seed, text: JSON.stringify(PLAIN_SCENARIO) } : { seed };
+  return withSeat(wanted, { slot: `${tab}-${seed}`, start });
+}
+
+type Origin = NonNullable<Place["origin"]>;
+
+const slotAt = ({ run, stop }: Origin) => `${run.digest}-${stop}`;
+
+function seatAt(chapter: Chapter, origin: Origin): Seat {
+  const { run, stop } = origin;
+  return { slot: slotAt(origin), start: startAt(run, chapter.watch ? stopsOf(run)[stop].at : run.end) };
+}
+
+/** Returns the slot in which Try continues from the stop of Watch, or null for another tab. */
+export function slotOfStop({ tab, origin }: Place): string | null {
+  return tab === "try" && origin !== null ? slotAt(origin) : null;
+}
+
+/** True unless the student is on a cluster that the words of the tab do not describe. */
+export function hasOwnStart(here: Place | Desk): boolean {
+  return !("slot" in here) || here.slot === here.own.slot;
+}
+
+/** True if a personal Check has no name yet, or was opened for another. */
+export function lacksName({ tab, chapter, student }: Desk): boolean {
+  return tab === "check" && chapter.isPersonal && (student === "" || student !== homeworkName.value);
 }
 
 /** Opens a tab of the chapter on the screen. Try and Type go on with the session that the student has worked in. */
 export async function openTab(tab: ChapterTab): Promise<void> {
   const here = place.peek();
   if (here === null || (here.tab === tab && !isLoading.peek())) return;
+  const wanted = { ...here, tab };
   const followsWatch = tab === "try" && here.tab === "watch" && hasChosenStop.peek();
-  await enter({ ...here, tab }, tab === "check" || followsWatch ? null : workOf(here.chapter).shared);
+  await enter(wanted, followsWatch ? slotOfStop(wanted) : workOf(here.chapter).shared);
 }
 
 /** Opens a tab with the session of a slot. Without work in that slot, the tab has its own start. */
@@ -100,10 +170,23 @@ export async function enter(wanted: Place, slot: string | null = null): Promise<
     return;
   }
 
-  const start = slot === null || tab === "check" ? undefined : workOf(chapter).sessions[slot]?.start;
-  if (slot === null || slot === ownSlot(wanted) || start === undefined)
-    await sitDown(wanted, ownSlot(wanted), ownStart(wanted), "lesson");
-  else await sitDown(wanted, slot, start, "lesson");
+  const simulator = runner.peek();
+  if (simulator === null) return;
+  let seated: Promise<void> | undefined;
+  await whenLoaded(prepare(simulator, wanted), (ready) => {
+    const seat = seatOf(ready, slot);
+    seated = sitDown(ready, seat.slot, seat.start, "lesson");
+  });
+  await seated;
+}
+
+function seatOf(ready: ReadyPlace, slot: string | null): Seat {
+  const { chapter, tab, origin, own } = ready;
+  if (slot === null || slot === own.slot || tab === "check") return own;
+  if (origin !== null && slot === slotOfStop(ready)) return seatAt(chapter, origin);
+
+  const start = workOf(chapter).sessions[slot]?.start;
+  return start === undefined ? own : { slot, start };
 }
 
 /** The sessions that were opened since the page was loaded. A deletion of the work replaces the map. */
@@ -111,7 +194,7 @@ let sessions = new Map<string, Session>();
 
 /** Shows the session of a slot. With `isFresh`, a new session replaces the work in the slot, if it can start. */
 async function sitDown(
-  wanted: Place,
+  wanted: ReadyPlace,
   slot: string,
   start: Start,
   shownIn: typeof view.value,
@@ -193,7 +276,7 @@ function follow(opened: Desk, key: string): void {
     else stopMotion();
 
     if (here.tab === "try") setFinished(here.chapter, "try");
-    if (here.tab === "type") tickPrompt(here.chapter, turn);
+    if (here.tab === "type" && hasOwnStart(here)) tickPrompt(here.chapter, turn);
   });
 }
 
@@ -227,7 +310,7 @@ function tickPrompt(chapter: Chapter, { inputs: [input], answered }: Turn): void
 export async function startAgain(): Promise<void> {
   const here = desk.peek();
   if (here === null) return;
-  if (here.tab === "type") changeWork(here.chapter, { prompt: 0, typed: [] });
+  if (here.tab === "type" && hasOwnStart(here)) changeWork(here.chapter, { prompt: 0, typed: [] });
   await sitDown(here, here.slot, here.session.start, view.peek(), true);
 }
 
@@ -262,12 +345,13 @@ export async function openFreePlay(seed = currentSeed(), link = new URLSearchPar
 
 /** Starts free play in Details, from the playhead of a run. */
 export async function continueRun(from: Run): Promise<void> {
-  if (!lacksPasswords(from)) await sitDown(freePlay("try"), CHOSEN, startAt(from, time.peek()), "details", true);
+  if (lacksPasswords(from)) return;
+  await sitDown(ofFreePlay(freePlay("try")), CHOSEN, startAt(from, time.peek()), "details", true);
 }
 
 export async function startIdle(): Promise<void> {
-  const wanted = freePlay("type");
-  await sitDown(wanted, ownSlot(wanted), ownStart(wanted), "details", true);
+  const wanted = ofFreePlay(freePlay("type"));
+  await sitDown(wanted, wanted.own.slot, wanted.own.start, "details", true);
 }
 
 /** Returns the URL fragment of a tab. It names the start of the session, and the browser's storage has the rest. */
@@ -279,6 +363,6 @@ export function linkToDesk(here: Desk): string {
       : linkTo(origin.run, stopsOf(origin.run)[origin.stop].at);
   link.set("view", "lesson");
   link.set("tab", tab);
-  if (slot !== ownSlot(here)) link.set("work", slot);
+  if (slot !== (slotOfStop(here) ?? here.own.slot)) link.set("work", slot);
   return link.toString();
 }

@@ -10,12 +10,11 @@ import { MovingScene } from "./moving-scene.tsx";
 import { type Narration, narrateTurn } from "./narration.ts";
 import { afterTab } from "./navigation.ts";
 import { stopsOf } from "./stops.ts";
-import { type Desk, enter, hasChosenCluster, ownSlot, reshape, startAgain } from "./tabs.ts";
+import { type Desk, enter, hasChosenCluster, hasOwnStart, reshape, startAgain } from "./tabs.ts";
 
 export function TryView({ desk }: { desk: Desk }) {
   const { chapter, session } = desk;
-  // The author's words are about the chapter's cluster.
-  const written = hasChosenCluster(desk) ? null : chapter.try;
+  const written = hasOwnStart(desk) ? chapter.try : null;
   const invitation = { headline: written?.show || label("try.invitation"), note: written?.note || label("try.note") };
   const answer = answerOf(session);
 
@@ -65,15 +64,21 @@ export function SessionScene({ desk }: { desk: Desk }) {
   );
 }
 
-export function RestartButtons({ desk }: { desk: Desk }) {
+/** `isDue` makes "Start again" stand out. */
+export function RestartButtons({ desk, isDue = false }: { desk: Desk; isDue?: boolean }) {
   return (
     <>
-      <button type="button" class="quiet" data-control="restart" onClick={startAgain}>
+      <button type="button" class={isDue ? "main" : "quiet"} data-control="restart" onClick={startAgain}>
         <Sign text="↻ " />
         {label("try.start_again")}
       </button>
-      {desk.slot !== ownSlot(desk) && (
-        <button type="button" class="quiet" data-control="own_cluster" onClick={() => enter(desk)}>
+      {!hasOwnStart(desk) && (
+        <button
+          type="button"
+          class={desk.tab === "type" && desk.chapter.type?.length ? "main" : "quiet"}
+          data-control="own_cluster"
+          onClick={() => enter(desk)}
+        >
           {label(desk.tab === "type" ? "type.own_cluster" : "try.own_cluster")}
         </button>
       )}

@@ -6,13 +6,13 @@ import type { Session } from "../play/session.ts";
 import { insertCommand, Terminal, TerminalKey } from "../play/terminal.tsx";
 import { Dots, NextButton, Panel, Sign, useScrollToWords } from "./frame.tsx";
 import { afterPrompt, promptIndex } from "./navigation.ts";
-import { type Desk, ownSlot } from "./tabs.ts";
+import { type Desk, hasOwnStart } from "./tabs.ts";
 import { answerOf, RestartButtons, SessionScene } from "./try-view.tsx";
 import { changeWork, workOf } from "./work.ts";
 
 export function TypeView({ desk }: { desk: Desk }) {
   const { chapter, session } = desk;
-  const prompts = chapter.type ?? [];
+  const prompts = hasOwnStart(desk) ? (chapter.type ?? []) : [];
   const index = promptIndex(chapter);
   useScrollToWords(index);
   const prompt = prompts.at(index);
@@ -42,7 +42,7 @@ export function TypeView({ desk }: { desk: Desk }) {
       </div>
     </>
   );
-  const warning = prompt && desk.slot !== ownSlot(desk) ? label("type.other_cluster") : "";
+  const warning = chapter.type?.length && !hasOwnStart(desk) ? label("type.other_cluster") : "";
   return (
     <Panel {...words} refusal={session.refusal.value || warning} foot={foot} footer={footer}>
       <SessionScene desk={desk} />

@@ -6,10 +6,13 @@
  *
  * An *edition* is a text of the chapter together with a build of Highwater. Steps that solve one edition need not solve
  * another, and pages of several editions can share a storage. So each edition has a solution of its own.
+ *
+ * A personal chapter is another task for each name, so each name has solutions of its own.
  */
 
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { fnv1a } from "../hash.ts";
+import { seedOfStudent } from "../lesson/homework.ts";
 import type { Input, Start } from "../play/connection.ts";
 import type { Attempt } from "../play/marks.ts";
 import { isJsonObject, type Json } from "../scenario/scenario.ts";
@@ -55,19 +58,42 @@ const NO_WORK: Work = { finished: [], answers: [], sessions: {}, shared: "", pro
 
 const PROGRESS_PREFIX = "highwater chapter ";
 const SOLUTION_PREFIX = "highwater solution ";
+const NAME_KEY = "highwater student";
+
+/** The name from which the personal Checks follow, or "". */
+export const homeworkName = computed(() => String(readRecord(NAME_KEY)?.name ?? ""));
+
+/** Returns the name that was given last, also while another is being asked for. */
+export const lastHomeworkName = () => String(readRecord(NAME_KEY)?.last ?? "");
+
+/** With "", the next personal Check asks for a name again. No solution is lost. */
+export function setHomeworkName(typed: string): void {
+  // JavaScript and Rust disagree on whether U+0085 and U+FEFF are spaces, so neither may stay.
+  const name = typed
+    .normalize()
+    .replace(/[\s\u0085]+/g, " ")
+    .trim();
+  writeRecord(NAME_KEY, { name, last: name || lastHomeworkName() });
+}
 
 /** All files on a disk may share one storage, and two teachers may choose the same file name. */
 const idOf = ({ name, title }: Chapter) => JSON.stringify([name, title]);
 const progressKey = (chapter: Chapter) => PROGRESS_PREFIX + idOf(chapter);
-/** The key of a solution is this prefix, followed by its edition. */
-const solutionPrefix = (chapter: Chapter) => SOLUTION_PREFIX + idOf(chapter);
 const hashOf = (text: string) => ` ${fnv1a(text).toString(16).padStart(8, "0")}`;
 const editionOf = (chapter: Chapter) => hashOf(chapter.text) + hashOf(program.value ?? "");
 
+/** The key of a solution is this prefix, followed by its edition. */
+function solutionPrefix({ name, title, isPersonal }: Chapter): string {
+  const owner = isPersonal ? [seedOfStudent(homeworkName.value)] : [];
+  return SOLUTION_PREFIX + JSON.stringify([name, title, ...owner]);
+}
+
+/** Returns the keys of everyone's work on a chapter, and that of the name. */
 export function keysOfWork(chapter: Chapter): string[] {
+  const ofAllNames = keysStartingWith(SOLUTION_PREFIX + idOf(chapter).replace(/]$/, ""));
   // Another tab may be about to store the first solution of this edition.
-  const prefix = solutionPrefix(chapter);
-  return [...new Set([progressKey(chapter), prefix + editionOf(chapter), ...keysStartingWith(prefix)])];
+  const first = solutionPrefix(chapter) + editionOf(chapter);
+  return [...new Set([progressKey(chapter), first, ...ofAllNames, NAME_KEY])];
 }
 
 export function workOf(chapter: Chapter): Work {
@@ -121,7 +147,9 @@ function isThisEdition(chapter: Chapter, edition: string): boolean {
 
 /** Stores an attempt that the marker has called solved, unless this edition has a solution already. */
 export function keepSolution(chapter: Chapter, attempt: Attempt): void {
-  if (solutionState(chapter) === "solved") return;
+  // The name may have changed while the marker was at work. The session stays, and is marked again under its own name.
+  const isOfOtherName = chapter.isPersonal && attempt.seed !== seedOfStudent(homeworkName.value);
+  if (isOfOtherName || solutionState(chapter) === "solved") return;
   writeSolution(solutionPrefix(chapter) + editionOf(chapter), { attempt, storedAt: Date.now() });
 }
 

@@ -6,6 +6,8 @@ export interface Attempt {
   readonly task: string;
   readonly seed: string;
   readonly steps: readonly unknown[];
+  /** True if its task had the seed and the choices of the student's name. */
+  readonly personal?: boolean;
 }
 
 /** A student's guesses in the quiz of a lab. */
@@ -23,11 +25,21 @@ export type Forbidden =
   | { readonly kind: "too_many_faults"; readonly step: string; readonly max: number }
   | { readonly kind: "other_cluster" | "too_long" };
 
+interface GoalMark {
+  readonly label: string;
+  readonly reached: boolean;
+  /** True if no further steps can reach it. */
+  readonly out_of_reach: boolean;
+  /** The state at the last check, in English, for the author of a task. */
+  readonly found: string;
+}
+
 /** The ticks of a task. The labels are those of its file. */
 export interface Marks {
   readonly solved: boolean;
-  /** `found` is the state at the last check, in English, for the author of a task. */
-  readonly goals: readonly { readonly label: string; readonly reached: boolean; readonly found: string }[];
+  /** True if the task stays unsolved, whatever follows. */
+  readonly dead_end: boolean;
+  readonly goals: readonly GoalMark[];
   readonly invariants: readonly { readonly label: string; readonly holds: boolean; readonly found: string }[];
   readonly forbidden: Forbidden | null;
   /** The faults that the student has caused, for `max_faults`. */

@@ -40,7 +40,12 @@ export interface BuiltInScenario {
   readonly text: string;
 }
 
-export type Call = "scenarios" | "run" | "play";
+export interface FilledChapter {
+  readonly text: string;
+  readonly seed: string | null;
+}
+
+export type Call = "scenarios" | "run" | "play" | "task";
 
 /** Carries requests to a simulator: WebAssembly in a worker, or `highwater ui`. */
 export interface Transport {
@@ -74,6 +79,12 @@ export class Runner {
   /** Sends a request of a session, and returns the response as it is. */
   play(request: object): Promise<string> {
     return this.transport.send("play", request);
+  }
+
+  /** Returns a chapter with the choices and the seed of a student. Without one, it has its first choices and no seed. */
+  async task(request: { name: string; text: string; student?: string }): Promise<FilledChapter | Failure> {
+    const response = await this.transport.send("task", request);
+    return failureOf(response) ?? JSON.parse(response);
   }
 
   stop(): void {

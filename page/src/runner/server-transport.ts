@@ -21,8 +21,10 @@ export function serverTransport(): Transport {
   return {
     send: async (call, body) => {
       const { signal } = inProgress;
+      // The name of the page is for stopping its work, and filling in a task takes no time.
+      const named = call === "task" ? body : { ...body, page };
       while (!signal.aborted) {
-        const response = await post(call, { ...body, page }, signal);
+        const response = await post(call, named, signal);
         if (response !== null) return response;
         if (!signal.aborted) await pause(RETRY_MS);
       }

@@ -3,6 +3,7 @@
 import { batch, signal } from "@preact/signals";
 import { shorten } from "../cluster/text.ts";
 import { readFilmText } from "../film/read.ts";
+import { wholeCourse } from "../learn/course.ts";
 import { openFreePlay } from "../learn/tabs.ts";
 import { commandToRepeat } from "../lesson/homework.ts";
 import { FREE_PLAY, isSession } from "../play/session.ts";
@@ -83,7 +84,7 @@ export async function simulate(simulator: Runner, request: Request): Promise<Run
   const read = readFilmText(outcome.film);
   // A film hides passwords, which the next change needs.
   const result = { ...read, lab: { ...read.lab, text } };
-  if ((await simulator.scenarios()).some((known) => known.text === text)) return result;
+  if ((await namedScenarios(simulator)).some((known) => known.text === text)) return result;
   // Only the file that the page saves has this text.
   const custom = { ...result, reproduce: commandToRepeat(result) };
   customScenarios.set(custom, await encodeForUrl(text));
@@ -163,7 +164,7 @@ export async function runLinked(simulator: Runner, link: URLSearchParams): Promi
     compareDigest(digest);
     return;
   }
-  const request = await requestFromLink(link, await simulator.scenarios());
+  const request = await requestFromLink(link, await namedScenarios(simulator));
   if (request === null) reportMissing(link);
   else if (shown === null || !matchesRequest(shown, request)) await runShared(simulator, request, digest);
 }
@@ -193,8 +194,15 @@ function compareDigest(digest: string | null): void {
   if (current !== null && digest !== null) sharedRun.value = { run: current, same: current.digest === digest };
 }
 
+type NamedScenario = Pick<BuiltInScenario, "name" | "text">;
+
+/** Returns what a link can name. The teacher's edition of a chapter comes before the simulator's own. */
+async function namedScenarios(simulator: Runner): Promise<NamedScenario[]> {
+  return [...wholeCourse.peek(), ...(await simulator.scenarios())];
+}
+
 /** Builds a request from a link. */
-async function requestFromLink(link: URLSearchParams, scenarios: readonly BuiltInScenario[]): Promise<Request | null> {
+async function requestFromLink(link: URLSearchParams, scenarios: readonly NamedScenario[]): Promise<Request | null> {
   const name = link.get("lab");
   const packed = link.get("text");
   const text =

@@ -3,7 +3,7 @@
 //!
 //! The crate `play` defines requests and responses. They are UTF-8 text:
 //!
-//! 1. The caller allocates a buffer with [`reserve`], writes its request there and calls [`run`] or [`play()`].
+//! 1. The caller allocates a buffer with [`reserve`], writes its request there and calls [`run`], [`play()`] or [`task`].
 //!    [`schema`] and [`scenarios`] take no request.
 //! 2. The response starts at [`answer`] and is [`answer_length`] bytes long. It is valid until the next call.
 //!
@@ -63,6 +63,13 @@ pub extern "C" fn run() {
 #[unsafe(no_mangle)]
 pub extern "C" fn play() {
     respond(Call::Play);
+}
+
+/// Responds with the text and the seed of a chapter's Check for one student.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
+#[unsafe(no_mangle)]
+pub extern "C" fn task() {
+    respond(Call::Task);
 }
 
 /// Responds with the JSON Schema of scenario files.

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::diagnostic::Diagnostic;
 use crate::format::build::{self, Timing};
+use crate::format::chapter::choices::{self, ChoiceDraw};
 use crate::format::chapter::{Chapter, ChapterReader, Tab, TabStart};
 use crate::format::cluster_from::{self, SourceError, Sources};
 use crate::format::no_effect::Review;
@@ -238,9 +239,10 @@ fn name_of(path: &Path) -> String {
 impl ScenarioFile {
     fn unvalidated(sources: Sources, implementation: Implementation) -> Result<ScenarioFile, LoadError> {
         let text = sources.complete_text();
-        let root = tree::parse(&text).map_err(|error| invalid(&sources, error))?;
+        let mut root = tree::parse(&text).map_err(|error| invalid(&sources, error))?;
         // Without its cluster, most other errors of the text would be false ones.
         cluster_from::refuse_unread(&root).map_err(|error| invalid(&sources, error))?;
+        choices::fill(&mut root, ChoiceDraw::From(0)).map_err(|error| invalid(&sources, error))?;
 
         let variants = root.field("variants").map_or(&[][..], Tree::entries);
         let variants = variants.iter().map(|entry| entry.key.clone()).collect();
@@ -294,6 +296,33 @@ impl ScenarioFile {
             Tab::Type => self.chapter.typing.as_ref().map(|typing| &typing.start),
             Tab::Check => self.chapter.task.as_ref().map(|task| &task.start),
         }
+    }
+
+    /// Returns the file with the choices that a name draws in its Check. Its text has no placeholders. The name must be
+    /// in Unicode's form NFC.
+    pub fn for_student(&self, name: &str) -> Result<ScenarioFile, LoadError> {
+        self.with_choices(ChoiceDraw::Student { name, task: &self.name })
+    }
+
+    /// Returns the same Check as this file has, in a text without placeholders.
+    pub fn with_first_choices(&self) -> Result<ScenarioFile, LoadError> {
+        self.with_choices(ChoiceDraw::From(0))
+    }
+
+    /// Returns files among which each name of a choice has each of its values. There are none without choices.
+    pub fn with_each_choice(&self) -> impl Iterator<Item = Result<ScenarioFile, LoadError>> {
+        (0..choices::most_values(&self.root)).map(|first| self.with_choices(ChoiceDraw::From(first)))
+    }
+
+    fn with_choices(&self, draw: ChoiceDraw<'_>) -> Result<ScenarioFile, LoadError> {
+        let mut root = tree::parse(&self.text).expect("the text has been parsed before");
+        let edits = choices::fill(&mut root, draw).map_err(|error| self.invalid(error))?;
+        if edits.is_empty() {
+            return Ok(self.clone());
+        }
+
+        let file = self.with_text(choices::edited(&self.text, &edits))?;
+        Ok(ScenarioFile { name: self.name.clone(), ..file })
     }
 
     /// Parses another text for the same path, kind of nodes and secrets.

@@ -99,6 +99,14 @@ impl FaultCounter {
     }
 }
 
+/// Returns true if a link or an intercept may be holding a request back.
+pub(super) fn may_delay_requests(world: &World) -> bool {
+    let delays = |damage: &Damage| {
+        matches!(damage, Damage::Link(_, LinkDamage::Cut | LinkDamage::Slow(_)) | Damage::Hold(..))
+    };
+    all_damage(world).iter().any(delays)
+}
+
 fn all_damage(world: &World) -> Vec<Damage> {
     let mut all = Vec::new();
     for proc in world.procs() {

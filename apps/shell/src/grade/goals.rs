@@ -11,6 +11,7 @@ use sim::runner::steps::evaluate::{Evaluation, evaluate};
 use wire::sorted::SortedSet;
 use world::{ProcState, World};
 
+use super::counts::{self, Baselines};
 use super::outputs::ToolOutputs;
 use super::result::GoalResult;
 
@@ -42,6 +43,8 @@ pub(super) struct GoalProgress {
     since: Option<u64>,
     /// The indexes of that goal's conditions whose event has occurred.
     seen_events: SortedSet<usize>,
+    /// Where that goal's counts began, if it is relative.
+    baselines: Baselines,
     next_scan: u64,
     outputs: ToolOutputs,
 }
@@ -93,8 +96,9 @@ impl GoalProgress {
 
         let goals = self.goals.clone();
         for goal in &goals[self.next..] {
-            let found = self.measure(goal, runner, world, &down, occasion);
-            match self.require_duration(goal, found, world.now().0, occasion) {
+            let goal = self.baselines.anchored(goal, runner, world);
+            let found = self.measure(&goal, runner, world, &down, occasion);
+            match self.require_duration(&goal, found, world.now().0, occasion) {
                 Ok(found) => self.reach(found, runner.observer.seconds(world.now())),
                 Err(found) => {
                     self.results[self.next].found = found;
@@ -111,6 +115,20 @@ impl GoalProgress {
         }
     }
 
+    /// Marks the open goals that no further steps can reach.
+    pub fn find_dead_ends(&mut self, runner: &mut ScenarioRunner, world: &World) {
+        for (index, goal) in self.goals.iter().enumerate().skip(self.next) {
+            // The counts of a later relative goal have not begun.
+            if goal.is_relative && index > self.next {
+                continue;
+            }
+
+            let goal = self.baselines.anchored(goal, runner, world);
+            let is_passed = |condition| counts::has_passed_for_good(condition, runner, world);
+            self.results[index].is_out_of_reach = goal.conditions.iter().any(is_passed);
+        }
+    }
+
     fn reach(&mut self, found: String, seconds: f64) {
         let result = &mut self.results[self.next];
         assert!(result.at.is_none(), "a goal is reached once");
@@ -120,6 +138,7 @@ impl GoalProgress {
         self.next += 1;
         self.since = None;
         self.seen_events.clear();
+        self.baselines = Baselines::default();
         self.outputs.forget_earlier();
         self.next_scan = 0;
     }
@@ -214,10 +233,12 @@ impl GoalProgress {
 }
 
 /// Splits the conditions on events and on whole logs into their checks. An event can then be remembered, and the logs
-/// are read only when all else holds.
+/// are read only when all else holds. Those of a relative goal are split too, because each count has its own baseline.
 fn with_separate_checks(goal: &Goal) -> Goal {
-    let separate = |condition: &Condition| match condition.depends_on(Input::Events) || reads_logs(condition)
-    {
+    let is_split = |condition: &Condition| {
+        goal.is_relative || condition.depends_on(Input::Events) || reads_logs(condition)
+    };
+    let separate = |condition: &Condition| match is_split(condition) {
         true => condition.checks.iter().map(|check| condition.with_only(check.clone())).collect(),
         false => vec![condition.clone()],
     };

@@ -29,6 +29,8 @@ pub struct HandInEntry {
     /// The name of the chapter or lab. A saved session has none.
     pub task: String,
     pub seed: u64,
+    /// True if the entry says that its task had the seed and the choices of the student's name.
+    pub is_personal: bool,
     pub work: StudentWork,
 }
 
@@ -83,7 +85,8 @@ impl HandIn {
         if let Some(seed) =
             root["from"].as_str().and_then(session_seed).filter(|_| header(text, "answer: ").is_empty())
         {
-            let entry = HandInEntry { task: String::new(), seed, work: StudentWork::Session(root) };
+            let work = StudentWork::Session(root);
+            let entry = HandInEntry { task: String::new(), seed, is_personal: false, work };
             return Ok(Some(HandIn { student: String::new(), entries: vec![entry] }));
         }
         Ok(HandIn::of_homework(text, root))
@@ -125,7 +128,8 @@ impl HandIn {
         let work =
             StudentWork::Quiz(QuizAnswers { answers, digest, variant: None, scenario: Some(scenario) });
         let student = header(text, "student: ").pop().unwrap_or_default();
-        Some(HandIn { student, entries: vec![HandInEntry { task: task.to_owned(), seed, work }] })
+        let entry = HandInEntry { task: task.to_owned(), seed, is_personal: false, work };
+        Some(HandIn { student, entries: vec![entry] })
     }
 }
 
@@ -163,7 +167,7 @@ fn entry(json: &Value) -> Result<HandInEntry, String> {
         }),
         (None, None) => return Err(damaged("steps", "a list")),
     };
-    Ok(HandInEntry { task, seed, work })
+    Ok(HandInEntry { task, seed, is_personal: json["personal"] == true, work })
 }
 
 fn damaged(key: &str, expected: &str) -> String {

@@ -7,6 +7,7 @@
 //! - [`grade_saved`] takes a saved session, and chooses between the two.
 //! - [`quiz`] marks the guesses of a quiz, and [`hand_in`] reads the files of students.
 
+mod counts;
 mod exercise;
 mod faults;
 mod goals;

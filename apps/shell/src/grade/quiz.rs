@@ -67,14 +67,6 @@ pub fn grade_quiz(lab: &ScenarioFile, quiz: &QuizAnswers, seed: u64) -> Result<Q
     Ok(QuizGrade { questions, unmatched, is_same_lab, is_same_run: quiz.digest == Some(digest) })
 }
 
-/// Derives a seed from a name (FNV-1a), as the page does, so that each student has a run of their own.
-pub fn seed_of_student(name: &str) -> u64 {
-    const OFFSET_BASIS: u32 = 0x811c_9dc5;
-    const PRIME: u32 = 0x0100_0193;
-    let name = one_line(name).to_lowercase();
-    name.bytes().fold(OFFSET_BASIS, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(PRIME)).into()
-}
-
 /// A copy is either the whole file, or the file with one variant applied.
 fn is_copy(lab: &ScenarioFile, variant: Option<&str>, copy: &Value) -> bool {
     let keys = ["cluster", "clusters", "network", "topics", "clients", "steps"];

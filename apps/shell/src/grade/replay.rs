@@ -85,7 +85,11 @@ impl Replay {
     }
 
     pub fn into_grade(self) -> Grade {
-        let StepPlayer { mut runner, goals, rules, failure } = self.player;
+        let StepPlayer { mut runner, mut goals, rules, failure } = self.player;
+        if rules.is_some() {
+            goals.find_dead_ends(&mut runner, &self.world);
+        }
+
         let mut grade = Grade { results: goals.results, ..Grade::default() };
         if let Some(rules) = rules {
             runner.end_invariants(&self.world);

@@ -29,6 +29,8 @@ pub struct GoalResult {
     pub at: Option<f64>,
     /// The state observed at the last check.
     pub found: String,
+    /// True if no further steps can reach the goal. False says nothing, since only some dead ends can be proved.
+    pub is_out_of_reach: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -77,6 +79,14 @@ impl Grade {
         self.problem().is_none()
     }
 
+    /// True if the task stays unsolved, whatever steps follow.
+    pub fn is_dead_end(&self) -> bool {
+        self.forbidden.is_some()
+            || self.failed.is_some()
+            || self.invariants.iter().any(|invariant| !invariant.holds)
+            || self.results.iter().any(|result| result.is_out_of_reach)
+    }
+
     /// Returns the number of goals that were reached.
     pub fn reached(&self) -> usize {
         self.results.iter().filter(|result| result.at.is_some()).count()
@@ -105,6 +115,7 @@ impl Grade {
         for (index, result) in self.results.iter().enumerate() {
             let _ = match result.at {
                 Some(at) => writeln!(report, "reached     {at:>7.1}s  {}", result.text),
+                None if result.is_out_of_reach => writeln!(report, "out of reach          {}", result.text),
                 None => writeln!(report, "not reached           {}", result.text),
             };
             // Goals after the first missed one were never checked.

@@ -10,6 +10,8 @@ use super::marker::{Marker, steps_of, with_steps};
 use super::result::{Forbidden, Grade};
 use crate::cluster::lab::{Lab, Setup};
 
+const CLUSTER_KEYS: [&str; 3] = ["cluster", "clusters", "topics"];
+
 /// Marks a session against the task of a file. A file without a task is an exercise.
 pub fn grade_saved(file: &ScenarioFile, session: &ScenarioFile, seed: u64) -> Result<Grade, String> {
     if let Some(task) = &file.chapter().task {
@@ -27,15 +29,30 @@ pub fn grade_handed_in(file: &ScenarioFile, session: &Value, seed: u64) -> Resul
 
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
     let document = Setup::new(document(file)?, seed).document;
-    if !has_same_cluster(&document, session) || document["clients"] != session["clients"] {
+    if CLUSTER_KEYS.into_iter().chain(["clients"]).any(|key| document[key] != session[key]) {
         return exercise::refuse(&scenario, Forbidden::OtherCluster);
     }
     exercise::grade_within_limits(&scenario, &with_steps(&document, steps_of(session).to_vec())?, seed)
 }
 
-/// Returns true if two scenarios have the same nodes and topics.
-pub fn has_same_cluster(one: &Value, other: &Value) -> bool {
-    ["cluster", "clusters", "topics"].into_iter().all(|key| one[key] == other[key])
+/// Returns true if a session has the nodes and topics of a task's start.
+pub fn has_same_cluster(start: &Value, session: &Value) -> bool {
+    CLUSTER_KEYS.into_iter().all(|key| is_saved_form(&start[key], &session[key]))
+}
+
+/// Returns true if `saved` is what a session has kept of `own`. The teacher may have added keys since, or have listed
+/// the brokers that were only counted. That gains the student nothing, because the steps run on the teacher's cluster.
+fn is_saved_form(own: &Value, saved: &Value) -> bool {
+    match (own, saved) {
+        (Value::Object(own), Value::Object(saved)) => {
+            saved.iter().all(|(key, saved)| own.get(key).is_some_and(|own| is_saved_form(own, saved)))
+        }
+        (Value::Object(nodes), Value::Number(count)) => {
+            count.as_u64() == Some(nodes.len() as u64)
+                && (1..=nodes.len()).all(|id| nodes.contains_key(&id.to_string()))
+        }
+        _ => own == saved,
+    }
 }
 
 fn document(file: &ScenarioFile) -> Result<Value, String> {
@@ -52,14 +69,15 @@ fn grade_task(task: &Task, session: &Value, seed: u64) -> Result<Grade, String> 
     let setup = steps_of(start).iter().zip(steps).take_while(|(own, saved)| is_same_step(own, saved)).count();
     let attempt = Attempt {
         steps: Lab::without_observations(&steps[setup..]),
-        has_other_cluster: !has_same_cluster(start, session) || start["clients"] != session["clients"],
+        has_other_cluster: !has_same_cluster(start, session)
+            || !is_saved_form(&start["clients"], &session["clients"]),
     };
     Ok(Marker::new(&task, seed)?.mark(&attempt))
 }
 
 /// The page saves a stop as the wait that it takes, and makes intercepts optional.
 fn is_same_step(own: &Value, saved: &Value) -> bool {
-    own == saved
+    is_saved_form(own, saved)
         || own.get("show").is_some() && *saved == json!({ "wait": "1us" })
         || own.get("intercept").is_some() && saved.get("intercept").is_some()
 }

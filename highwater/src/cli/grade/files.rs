@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use scenario::text::quote_path;
 use shell::grade::hand_in::{HandIn, HandInEntry, StudentWork};
+use unicode_normalization::UnicodeNormalization;
 use user_files::InputKind;
 
 use crate::cli::files::portable_name;
@@ -142,6 +143,10 @@ impl StudentFile {
         self.content.as_ref().ok()?.as_ref()
     }
 
+    pub fn entries(&self) -> &[HandInEntry] {
+        self.hand_in().map_or(&[], |hand_in| &hand_in.entries)
+    }
+
     fn is_foreign(&self) -> bool {
         matches!(self.content, Ok(None))
     }
@@ -173,8 +178,7 @@ pub fn join_by_student(files: Vec<StudentFile>) -> Vec<StudentFile> {
 }
 
 fn join(mut files: Vec<StudentFile>) -> Vec<StudentFile> {
-    let entries: Vec<HandInEntry> =
-        files.iter().filter_map(StudentFile::hand_in).flat_map(|hand_in| hand_in.entries.clone()).collect();
+    let entries: Vec<HandInEntry> = files.iter().flat_map(StudentFile::entries).cloned().collect();
     let is_repeated = |(index, entry): (usize, &HandInEntry)| {
         let kind = discriminant(&entry.work);
         entries[..index].iter().any(|other| other.task == entry.task && discriminant(&other.work) == kind)
@@ -209,8 +213,10 @@ fn read(path: &Path) -> Result<Option<HandIn>, String> {
     }
 
     let bytes = user_files::read_bytes(path, InputKind::HandIn).map_err(|error| error.to_string())?;
+    // Unicode has two ways to write Å, and a name must give the same tasks with either.
+    let normalized = |hand_in: HandIn| HandIn { student: hand_in.student.nfc().collect(), ..hand_in };
     match user_files::decode(&bytes) {
-        Ok(text) => HandIn::read(&text),
+        Ok(text) => Ok(HandIn::read(&text)?.map(normalized)),
         // Students also upload documents and pictures.
         Err(_) if matches!(HandIn::read(&user_files::decode_lossy(&bytes)), Ok(None)) => Ok(None),
         Err(error) => Err(error.to_string()),

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use scenario::ScenarioFile;
+use scenario::chapter::seed_of_student;
 use shell::grade::hand_in::{HandIn, HandInEntry, QuizAnswers, StudentWork};
-use shell::grade::quiz::{QuizQuestion, grade_quiz, seed_of_student};
+use shell::grade::quiz::{QuizQuestion, grade_quiz};
 use shell::grade::{Grade, Marker, grade_handed_in};
 
 use super::files::StudentFile;
+use super::personal::OwnTask;
 use super::tasks::TeacherTasks;
 use super::timeout::with_timeout;
 
@@ -140,10 +142,12 @@ fn mark_entry(entry: &HandInEntry, student: &str, tasks: &TeacherTasks) -> Marke
     };
     let name = file.as_ref().map_or(&entry.task, |file| &file.name).clone();
 
-    let result = file.cloned().and_then(|file| {
-        let entry = entry.clone();
+    let own = file.and_then(|file| OwnTask::of(file, entry, student, tasks));
+    let result = own.and_then(|OwnTask { file, entry, note }| {
         let student = student.to_owned();
-        with_timeout(TASK_TIMEOUT, move || score(&file, &entry, &student))
+        let (score, mut notes) = with_timeout(TASK_TIMEOUT, move || score(&file, &entry, &student))?;
+        notes.extend(note);
+        Ok((score, notes))
     });
     let (score, notes) = result.unwrap_or_else(|problem| (TaskScore::NotMarked, vec![problem]));
     MarkedTask { name, score, notes }

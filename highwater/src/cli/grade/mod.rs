@@ -2,6 +2,7 @@
 
 mod files;
 mod marks;
+mod personal;
 mod table;
 mod tasks;
 mod timeout;
@@ -33,18 +34,23 @@ pub struct GradeArgs {
     /// The seed of a single saved session [default: the seed of the session]
     #[arg(long, conflicts_with = "csv")]
     pub seed: Option<u64>,
+    /// Mark every task with the seed and the choices of the name in the file, whatever else the file says. Use it for a
+    /// course that you have handed out with `learn --personal`
+    #[arg(long, conflicts_with = "seed")]
+    pub personal: bool,
 }
 
 /// Returns 0 if every assigned task is solved in every file, and 1 otherwise.
 pub fn grade(args: &GradeArgs) -> Result<u8, String> {
+    let is_for_class = args.csv.is_some() || args.personal;
     match &args.paths[..] {
-        [task, session] if args.seed.is_some() || args.csv.is_none() && files::is_single_session(task, session) => {
+        [task, session] if args.seed.is_some() || !is_for_class && files::is_single_session(task, session) => {
             grade_session(task, session, args.seed)
         }
         _ if args.seed.is_some() => {
             Err("error: --seed applies to one exercise and one saved session\n  = help: remove --seed: each student's file has its own".to_owned())
         }
-        paths => grade_class(paths, args.csv.as_ref()),
+        _ => grade_class(args),
     }
 }
 
@@ -65,18 +71,21 @@ fn grade_session(task: &Path, path: &Path, seed: Option<u64>) -> Result<u8, Stri
     Ok(verdict(grade.is_solved()).exit_code())
 }
 
-fn grade_class(paths: &[PathBuf], csv: Option<&PathBuf>) -> Result<u8, String> {
-    let ClassFiles { tasks, students } = ClassFiles::find(paths, csv.map(PathBuf::as_path))?;
+fn grade_class(args: &GradeArgs) -> Result<u8, String> {
+    let csv = args.csv.as_ref();
+    let ClassFiles { tasks, students } = ClassFiles::find(&args.paths, csv.map(PathBuf::as_path))?;
     let task_paths = tasks.iter().map(|task| task.path.as_path());
     let inputs: Vec<&Path> = task_paths.chain(students.iter().map(|file| file.path.as_path())).collect();
     super::files::check(&inputs, &[("--csv", csv, Kind::Marks)])?;
-    let tasks = TeacherTasks::load(&tasks)?;
+    let mut tasks = TeacherTasks::load(&tasks)?;
+    tasks.are_personal = args.personal;
 
     let file_count = students.len();
     let students = files::join_by_student(students);
     let mut marked: Vec<MarkedFile> =
         students.par_iter().map(|file| marks::mark_file(file, &tasks)).collect();
     marks::note_duplicates(&mut marked, &students);
+    personal::note_mixed_class(&mut marked, &students, &tasks);
     marked.sort_by_cached_key(|file| (file.student.is_empty(), file.student.to_lowercase()));
 
     match csv {

@@ -26,6 +26,8 @@ const EXERCISE_FOLDER: &str = "course";
 pub struct TeacherTasks {
     /// Not empty, and in the teacher's order.
     pub assignment: Vec<AssignedTask>,
+    /// True if all tasks are marked for the student's name, also those whose file does not ask for it.
+    pub are_personal: bool,
     named: Vec<ScenarioFile>,
     built_in: Vec<BuiltInTask>,
 }
@@ -75,7 +77,7 @@ impl TeacherTasks {
             teaching.map(|(_, name, text)| BuiltInTask { name, text, parsed: OnceLock::new() }).collect();
         let assignment = if named.is_empty() { course() } else { assignment_of(&named, sources) };
         assert!(!assignment.is_empty(), "without a task, an empty file would get full marks");
-        Ok(TeacherTasks { assignment, named, built_in })
+        Ok(TeacherTasks { assignment, are_personal: false, named, built_in })
     }
 
     /// A file hides the built-in scenario of the same name.

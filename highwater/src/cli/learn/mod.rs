@@ -4,6 +4,7 @@
 //! their author what a class would stumble over. It leaves the rest to `ui` and `page`.
 
 mod chapters;
+mod homework;
 mod labels;
 mod rehearsal;
 mod room;
@@ -47,6 +48,13 @@ pub struct LearnArgs {
     /// Omit the simulator: the file is smaller, but has only the tab Watch
     #[arg(long, requires = "html", conflicts_with = "simulator")]
     pub films_only: bool,
+    /// Ask for the student's name before the first Check, and derive each Check's seed and numbers from it. Mark the
+    /// files with `grade --personal`
+    #[arg(long, conflicts_with = "films_only")]
+    pub personal: bool,
+    /// Leave the hints of the Checks out of the page
+    #[arg(long)]
+    pub no_hints: bool,
     /// Use the language and the labels of this file in all chapters
     #[arg(long, value_name = "FILE")]
     pub labels: Option<PathBuf>,
@@ -123,6 +131,12 @@ fn load(args: &LearnArgs) -> Result<Vec<Input>, String> {
         if let Some(shared) = &shared {
             *file = shared.added_to(file)?;
         }
+        if args.personal {
+            *file = homework::made_personal(file)?;
+        }
+        if args.no_hints {
+            *file = homework::without_hints(file)?;
+        }
     }
 
     // With a shared table, every chapter would repeat this warning.
@@ -186,6 +200,10 @@ fn review(chapter: &Input, recordings: &[Recording], seed: OneSeed) -> Result<us
     }
     match rehearsal::leave_task_untouched(file, seed) {
         Ok(warning) => warnings.extend(warning),
+        Err(error) => errors.push(error),
+    }
+    match homework::rehearse_choices(file, seed) {
+        Ok(more) => warnings.extend(more),
         Err(error) => errors.push(error),
     }
 

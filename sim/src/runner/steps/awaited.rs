@@ -72,7 +72,7 @@ fn of_partition(condition: &Condition, view: &dyn View, topic: &str, number: i32
             state.replicas.iter().any(leads).then_some(Awaited::Leader(at))
         }
         FieldType::Leader(_) => Some(Awaited::InSync(at, absent.into_iter().filter(leads).collect())),
-        FieldType::Number(Figure::Partition(PartitionFigure::LogEnd | PartitionFigure::HighWatermark)) => {
+        FieldType::Number(Figure::Partition(figure)) if figure.is_of_leaders_log() => {
             view.leader_log(topic, number).is_none().then_some(Awaited::Leader(at))
         }
         _ => None,

@@ -1,11 +1,12 @@
 //! The keys that make a lesson a chapter of a course: `chapter`, `language` and `labels`.
 //!
-//! A chapter has up to four tabs. Watch is the scenario's own steps, and Try continues them. Type and Check each start
-//! from the same cluster after a set-up of their own, which is a [`TabStart`].
+//! A chapter has up to four tabs. Watch is the scenario's own steps, and Try continues from one of their stops. Type and
+//! Check each start from the same cluster after a set-up of their own, which is a [`TabStart`].
 //!
 //! No run depends on these keys. The page reads their texts from the file, so the types here hold only what the
 //! simulator and the marker need.
 
+pub(crate) mod choices;
 pub mod exercises;
 mod schema;
 mod start;
@@ -18,6 +19,7 @@ use crate::Pattern;
 use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
+pub use choices::seed_of_student;
 pub(super) use schema::{KEY, LABELS, LANGUAGE};
 pub(crate) use start::ChapterReader;
 pub use start::TabStart;
@@ -28,6 +30,8 @@ pub use task::{Control, Goal, Task};
 pub struct Chapter {
     /// True if the file has `"try": false`.
     pub omits_try: bool,
+    /// True if the seed and the choices of the Check follow from the student's name.
+    pub is_personal: bool,
     pub typing: Option<TypeTab>,
     /// The file's `check`, or else its `challenge`.
     pub task: Option<Task>,
@@ -65,11 +69,25 @@ impl ChapterReader<'_> {
         self.root.optional("language", check_language)?;
 
         let tab = |key: &str| self.root.field("chapter")?.field(key);
+        tab("try").and_then(|tree| tree.field("from")).map_or(Ok(()), |from| self.check_stop(from))?;
         Ok(Chapter {
             omits_try: tab("try").and_then(Tree::boolean) == Some(false),
+            is_personal: tab("personal").and_then(Tree::boolean) == Some(true),
             typing: tab("type").map(|tree| self.type_tab(tree)).transpose()?,
             task: self.task(tab("check"))?,
         })
+    }
+
+    /// Fails unless a stop before the question has this headline.
+    fn check_stop(&self, headline: &Tree) -> Result<(), Diagnostic> {
+        let wanted = read::text(headline)?;
+        let known = headlines(items(self.root, "steps"));
+        if known.contains(&wanted) {
+            return Ok(());
+        }
+
+        let error = headline.error("no stop of the scenario's own steps has this headline");
+        Err(error.help("copy the text of a \"show\" step").suggest(wanted, &known))
     }
 
     fn type_tab(&self, tab: &Tree) -> Result<TypeTab, Diagnostic> {
@@ -111,6 +129,16 @@ pub fn check_language(tree: &Tree) -> Result<(), Diagnostic> {
 
     let error = tree.error(format!("found {}, expected a language tag", tree.describe()));
     Err(error.help("write a tag such as \"nb\", \"nl\" or \"pt-BR\""))
+}
+
+/// Returns the headlines of the stops that a run without a variant has.
+fn headlines(steps: &[Tree]) -> Vec<&str> {
+    let mut all = Vec::new();
+    for step in steps.iter().filter(|step| step.field("only").is_none()) {
+        all.extend(step.field("show").and_then(Tree::text));
+        all.extend(step.field("repeat").map(|repeat| headlines(items(repeat, "steps"))).unwrap_or_default());
+    }
+    all
 }
 
 fn items<'t>(object: &'t Tree, key: &str) -> &'t [Tree] {

@@ -54,6 +54,12 @@ const CHAPTER: Schema = Schema::Object(&Object {
         ),
         opt("type", TYPE, "The tab Type. Default: no such tab."),
         opt("check", TASK, "The tab Check. Default: no such tab."),
+        opt(
+            "personal",
+            Schema::Bool,
+            "If true, Check asks for the student's name, from which its seed and its `choices` follow, and \
+             `highwater grade` marks it for that name. `--personal` does the same for all chapters.",
+        ),
         opt("labs", TEXTS, "The built-in labs that show the chapter's subject at full size."),
         opt(
             "replaces",
@@ -68,6 +74,12 @@ const TRY: Schema = Schema::Object(&Object {
     name: "a Try tab",
     doc: "In Try, the student continues the run by clicking.",
     fields: &[
+        opt(
+            "from",
+            Schema::Text,
+            "The headline of the stop whose cluster `show` and `note` describe. Try starts there. A student \
+             who continues from another stop does not see them. Default: the first stop.",
+        ),
         opt("show", Schema::Text, "The headline before the first click."),
         NOTE,
         opt("controls", CONTROLS, "The [controls](lessons.md#controls) to offer first. Default: all."),
@@ -110,6 +122,17 @@ const TASK: Schema = Schema::Object(&Object {
         req("show", Schema::Text, "The task in one sentence."),
         NOTE,
         opt("hint", Schema::Text, "A text that the student can ask for."),
+        opt(
+            "choices",
+            Schema::Map(&Schema::Either(
+                &[Schema::Text, Schema::List(&Schema::Json)],
+                "a list of values, or a range such as \"1..20\"",
+            )),
+            "The values that a student's name chooses from if the chapter is `personal`. Otherwise the first \
+             ones are used. `{NAME}` stands for the value in the task's strings and keys, and `{NAME.KEY}` for \
+             a part of an object. A string that is only a placeholder becomes the value itself. Several names \
+             in one key, as in `\"leader, follower\": \"1..20\"`, get different values.",
+        ),
         SET,
         SET_UP,
         opt(
@@ -156,6 +179,12 @@ const GOAL: Schema = Schema::Object(&Object {
             "The conditions that must hold at the same moment.",
         ),
         opt("for", Schema::Duration, "For how long `expect` must keep holding. Default: one moment."),
+        opt(
+            "relative",
+            Schema::Bool,
+            "If true, the running counts in `expect`, such as `received`, count only what happens after the \
+             previous goal, or after the set-up for the first goal.",
+        ),
         opt("violation", Schema::Text, "A checker that must report a violation.").with_values(&[CHECKERS]),
         opt("command", Schema::Text, "One of Kafka's tools, which the student must run."),
         opt("prints", TEXTS, "Texts that the tool's standard output must contain, in this order."),

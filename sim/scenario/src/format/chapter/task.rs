@@ -41,6 +41,8 @@ pub struct Goal {
     pub conditions: Vec<Condition>,
     /// Time for which the conditions must keep holding.
     pub holds_for: Option<Duration>,
+    /// True if the running counts in the conditions begin at 0 when the previous goal is reached.
+    pub is_relative: bool,
     /// The checker that must report a violation.
     pub violation: Option<String>,
     /// A tool that the student must have run, with the output that it must have had.
@@ -239,15 +241,22 @@ fn steps_of_goal(goal: &Tree) -> Vec<Tree> {
 
 /// `steps` are those of [`steps_of_goal`].
 fn goal(tree: &Tree, steps: &[Step]) -> Result<Goal, Diagnostic> {
+    let expectations = steps.iter().filter_map(|step| step.verb.as_expect());
+    let conditions: Vec<Condition> = expectations.map(|it| it.condition.clone()).collect();
+
+    let relative = tree.field("relative").filter(|value| value.boolean() == Some(true));
+    let has_count = conditions.iter().flat_map(|it| &it.checks).any(|check| check.field.is_running_count());
+    if let Some(relative) = relative.filter(|_| !has_count) {
+        let error = relative.error("this goal has no running count, so \"relative\" changes nothing");
+        return Err(error.help("expect a count such as \"acked\" or \"received\", or remove \"relative\""));
+    }
+
     Ok(Goal {
         label: read::string(tree.required("label")?)?,
         note: None,
-        conditions: steps
-            .iter()
-            .filter_map(|step| step.verb.as_expect())
-            .map(|it| it.condition.clone())
-            .collect(),
+        conditions,
         holds_for: tree.optional("for", read::duration)?,
+        is_relative: relative.is_some(),
         violation: tree.optional("violation", checker_of_run)?.map(|checker| checker.name().to_owned()),
         command: steps.iter().find_map(|step| step.verb.as_command()).cloned().map(Box::new),
     })

@@ -231,6 +231,14 @@ pub enum PartitionFigure {
     LeaderEpoch,
     LogEnd,
     HighWatermark,
+    Uncommitted,
+}
+
+impl PartitionFigure {
+    /// Returns true if only a running leader knows the figure. The others are in the metadata.
+    pub const fn is_of_leaders_log(self) -> bool {
+        matches!(self, Self::LogEnd | Self::HighWatermark | Self::Uncommitted)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,8 @@ use Input::*;
 use SubjectKind::*;
 
 use super::{
-    ClientFigure, Figure, GroupFigure, LeaderOf, MirrorFigure, Named, NodeList, PartitionFigure, RateOf,
+    ClientFigure, Figure, FigureUnit, GroupFigure, LeaderOf, MirrorFigure, Named, NodeList, PartitionFigure,
+    RateOf,
 };
 use crate::ClientKind;
 
@@ -210,6 +211,13 @@ impl Measurable {
         MEASURABLES.iter().filter(move |field| field.subject.key() == subject)
     }
 
+    /// Returns true for a count of things that have happened. Unlike a count that is read from the logs, such as that of
+    /// missed messages, no repair can lower it.
+    pub fn is_running_count(&self) -> bool {
+        let is_count = matches!(self.value, FieldType::Number(figure) if figure.unit() == FigureUnit::Count);
+        is_count && self.only_grows && !self.inputs.contains(&WholeLogs)
+    }
+
     const fn growing(self) -> Measurable {
         Measurable { only_grows: true, ..self }
     }
@@ -277,6 +285,14 @@ pub const MEASURABLES: &[Measurable] = &[
         &[Offsets],
         "The high watermark of the current leader.",
     ),
+    row(
+        Partition,
+        "uncommitted",
+        FieldType::Number(&Figure::Partition(PartitionFigure::Uncommitted)),
+        &[Offsets],
+        "The number of offsets between the high watermark and the log end of the current leader.",
+    )
+    .needing(Insight::LogEnds),
     row(
         Partition,
         "same_log",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use scenario::condition::{ClientFigure, Figure, GroupFigure, PartitionFigure, Test};
+use scenario::condition::{ClientFigure, Figure, GroupFigure, Test};
 use scenario::{Client, ClientKind, Condition, Subject, Target};
 use serde_json::Value;
 
@@ -65,9 +65,7 @@ pub fn chooses_partitions(client: &Client, topic: &str) -> bool {
 pub fn needs_load(base: &Base) -> bool {
     let scenario = &base.scenario;
     let counts_messages = |(atom, _): &(&Test, bool)| match atom {
-        Test::Number(Figure::Partition(figure), _) => {
-            matches!(figure, PartitionFigure::LogEnd | PartitionFigure::HighWatermark)
-        }
+        Test::Number(Figure::Partition(figure), _) => figure.is_of_leaders_log(),
         Test::Number(Figure::LongestOutage | Figure::QuorumEpoch | Figure::QuorumLag, _)
         | Test::Number(Figure::Group(GroupFigure::Members | GroupFigure::Rebalances), _) => false,
         // That there is no damage at all holds with any load, or with none.

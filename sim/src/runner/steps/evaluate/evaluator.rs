@@ -165,7 +165,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    fn number(&mut self, figure: &Figure, bounds: Bounds, member: &Member) -> Option<f64> {
+    pub fn number(&mut self, figure: &Figure, bounds: Bounds, member: &Member) -> Option<f64> {
         let value = match figure {
             Figure::Partition(figure) => self.partition_figure(*figure, member),
             Figure::Client(figure) => self.client_figure(*figure),

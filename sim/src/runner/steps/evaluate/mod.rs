@@ -18,7 +18,7 @@ mod view;
 mod watch;
 
 use broker_core::event::PartitionState;
-use scenario::condition::FieldCheck;
+use scenario::condition::{Bounds, FieldCheck, FieldType};
 use scenario::{Condition, Subject};
 
 use evaluator::Evaluator;
@@ -38,6 +38,20 @@ pub struct Evaluation {
 /// Evaluates a condition against the current state.
 pub fn evaluate(condition: &Condition, view: &dyn View) -> Evaluation {
     describe(Evaluator::new(condition, view, &mut Memo::default()))
+}
+
+/// Returns the value of a condition's only field, which must be a count of a client, a group or an intercept. It is `None`
+/// while there is nothing to measure.
+pub fn measure_count(condition: &Condition, view: &dyn View) -> Option<f64> {
+    let [FieldCheck { field, .. }] = &condition.checks[..] else { panic!("a count is one field") };
+    let FieldType::Number(figure) = field.value else { panic!("{field} is no count") };
+
+    let mut memo = Memo::default();
+    Evaluator::new(condition, view, &mut memo).number(
+        figure,
+        Bounds { low: None, high: None },
+        &Member::Whole,
+    )
 }
 
 /// Describes the first member for which the condition does not hold, or else all members.

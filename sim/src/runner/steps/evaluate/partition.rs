@@ -3,7 +3,7 @@
 use broker_core::event::PartitionState;
 use scenario::condition::PartitionFigure;
 
-use super::{Evaluator, Member, join};
+use super::{Evaluator, LeaderOffsets, Member, join};
 
 impl<'a> Evaluator<'a> {
     pub(super) fn partition_state(&mut self, member: &Member) -> Option<&'a PartitionState> {
@@ -20,14 +20,20 @@ impl<'a> Evaluator<'a> {
                 return Some(state.isr.len() as f64);
             }
             PartitionFigure::LeaderEpoch => state.leader_epoch.into(),
-            PartitionFigure::LogEnd | PartitionFigure::HighWatermark => {
-                let (topic, index) = key_of(member);
-                let offsets = self.view.offsets(state.leader, topic, *index);
-                let offsets = offsets.or_else(|| self.missing(|| "the leader is not running".to_owned()))?;
-                if figure == PartitionFigure::LogEnd { offsets.end } else { offsets.high_watermark }
+            PartitionFigure::LogEnd => self.leader_offsets(state.leader, member)?.end,
+            PartitionFigure::HighWatermark => self.leader_offsets(state.leader, member)?.high_watermark,
+            PartitionFigure::Uncommitted => {
+                let offsets = self.leader_offsets(state.leader, member)?;
+                offsets.end - offsets.high_watermark
             }
         };
         self.counted(value as f64)
+    }
+
+    fn leader_offsets(&mut self, leader: i32, member: &Member) -> Option<LeaderOffsets> {
+        let (topic, index) = key_of(member);
+        let offsets = self.view.offsets(leader, topic, *index);
+        offsets.or_else(|| self.missing(|| "the leader is not running".to_owned()))
     }
 
     pub(super) fn same_log(&mut self, member: &Member) -> Option<bool> {
