@@ -283,6 +283,11 @@ fn an_author_learns_what_a_class_would_stumble_over() {
             1,
             "this command fails",
         ),
+        (
+            json!({ "chapter": { "type": { "prompts": [{ "show": "Kill", "type": "docker kill x; sleep 1" }] } } }),
+            0,
+            "this command prints an error, so its prompt gets no tick",
+        ),
         (prompt("1+1"), 1, "this command does not print \"1+1\"\n  | 2\n"),
     ] {
         let (code, printed) = learn(&folder, keys, &[]);

@@ -108,7 +108,7 @@ export class Account {
     return [...states, ...offsets];
   }
 
-  /** Returns the logs of a broker: the names at each offset, the removed names, the start, and the end of what is flushed. */
+  /** Returns the logs of a broker: the names at each offset, and those that are removed, flushed and committed. */
   logsOf(broker: string) {
     const process = this.film.processes.indexOf(broker);
     const changes = [...decode(this.film.ends), ...decode(this.film.appends)].sort((a, b) => a.at - b.at);
@@ -124,10 +124,9 @@ export class Account {
           names[offset] = this.records.filter(isIt).map((it) => this.nameOfRecord(it))[0];
         }
       }
-      const [start, flushed] = [this.film.starts, this.film.flushed].map(
-        (it) => decode(it).findLast(isOwn)?.offset ?? 0,
-      );
-      return { partition, names, removed: [...removed, ...names.slice(0, start)], onDisk: names.slice(0, flushed) };
+      const below = (table: Film["flushed"]) => names.slice(0, decode(table).findLast(isOwn)?.offset ?? 0);
+      const { starts, flushed, watermarks } = this.film;
+      return { names, removed: [...removed, ...below(starts)], onDisk: below(flushed), committed: below(watermarks) };
     });
   }
 
@@ -208,7 +207,7 @@ function changeClaims(before: Account, now: Account): Claims {
   const { film } = now;
   const isRecent = (kind: string, matches: (fact: FilmFact) => boolean) =>
     film.facts.some((fact) => fact.kind === kind && fact.at >= before.film.end && matches(fact));
-  const inLog = (part: "names" | "removed" | "onDisk", broker: string, name: string) =>
+  const inLog = (part: "names" | "removed" | "onDisk" | "committed", broker: string, name: string) =>
     now.logsOf(broker).some((log) => log[part].includes(name));
   const isAnswered = (name: string, isConfirmed: boolean) =>
     now
@@ -258,6 +257,7 @@ function changeClaims(before: Account, now: Account): Claims {
       now.readersOf(name).includes(consumer[0]) && now.readersOf(name).length > 1,
 
     "change.stored": (name, { broker }) => inLog("names", broker[0], name),
+    "change.known_committed": (name, { brokers }) => brokers.every((broker) => inLog("committed", broker, name)),
     "change.gone": (name, { broker }) => inLog("removed", broker[0], name),
     "change.truncated": (name, { broker }) =>
       inLog("removed", broker[0], name) && isRecent("truncated", ({ who }) => who === broker[0]),

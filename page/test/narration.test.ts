@@ -171,8 +171,9 @@ test("a loss by power is told once, when it is found, although it is dated to th
 
 test("each flush is a change", { skip }, async () => {
   const { click } = await sessionOf(SIMPLE);
-  // The followers learn the high watermark within the last second.
-  await click({ kind: "wait", ms: 40_000 }, send("B"), { kind: "wait", ms: 1000 });
+  await click({ kind: "wait", ms: 40_000 }, send("B"));
+  const first = await click({ kind: "next_change", disk: true });
+  assert.equal(first.headline, "B is now below the high watermark of broker-2 and broker-3.");
 
   const headlines = [];
   for (;;) {
@@ -182,6 +183,16 @@ test("each flush is a change", { skip }, async () => {
   }
   for (const headline of headlines) assert.match(headline, /B is on disk/);
   assert.match(headlines.at(-1) ?? "", /^You waited \d+ s\. B is on disk\.$/);
+});
+
+test("a cut that has made a broker halt is no reason once it is healed", { skip }, async () => {
+  const { click } = await sessionOf({ ...SIMPLE, assignment: [[1]] });
+  await click({ kind: "cut_from_nodes", target: "controller-101" }, kill(1), WAIT, start(1));
+  assert.match((await click({ kind: "wait", ms: 90_000 })).headline, /broker-1 is dead/);
+
+  const { note } = await click({ kind: "heal", target: "controller-101" });
+  assert.match(note, /^orders-0 (and billing )?waits? for broker-1, which has the only replica/);
+  assert.doesNotMatch(note, /is cut/);
 });
 
 test("with unclean elections, any replica may lead, even while no node runs", { skip }, async () => {

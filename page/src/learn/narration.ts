@@ -26,10 +26,11 @@ export function narrate(news: News, action = ""): Narration {
   const hasMajor = news.changes.some(({ rank }) => rank !== "minor");
   const summary = news.summary === null || hasMajor ? "" : sentenceOf("why", news.summary);
 
-  // If the line is too short for both, a change goes before the action, which the student knows.
-  const result = summary || (others.shift() ?? "");
-  const hasRoom = result === "" || join([action, result]).length <= HEADLINE_CHARS;
-  const headline = hasRoom ? [action, result] : [(summary && action) || result];
+  // If the line is too short for both, a major change goes before the action, which the student knows.
+  const result = summary || (others[0] ?? "");
+  const hasRoom = join([action, result]).length <= HEADLINE_CHARS;
+  const headline = hasRoom ? [action, result] : [(!hasMajor && action) || result];
+  if (headline.includes(others[0])) others.shift();
   while (others.length > 0 && join([...headline, others[0]]).length <= HEADLINE_CHARS)
     headline.push(...others.splice(0, 1));
 

@@ -165,8 +165,9 @@ impl Story {
 
     /// Returns the value of the key `loss_times`, which is delta-encoded as a column is.
     pub(crate) fn loss_times_to_json(&self) -> String {
-        let times = &self.run.loss_times;
-        let differences = times.iter().zip([&0].into_iter().chain(times)).map(|(at, previous)| at - previous);
+        let times = self.run.loss_times.values();
+        let differences =
+            times.clone().zip([&0].into_iter().chain(times)).map(|(at, previous)| at - previous);
         serde_json::to_string(&Vec::from_iter(differences)).expect("a list has no keys")
     }
 

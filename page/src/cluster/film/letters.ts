@@ -51,7 +51,7 @@ export function sentMessages(run: Run): readonly SentMessage[] {
         sent,
         answered: messages.answered[index] === NEVER ? Infinity : messages.answered[index],
         isAcknowledged: messages.acked[index] !== NEVER,
-        lostAt: lossTime(run, index, name),
+        lostAt: messages.lostAt[index] === NEVER ? Infinity : messages.lostAt[index],
       };
     });
   });
@@ -83,28 +83,6 @@ function labelOf(run: Run, name: string): string {
   if (Object.hasOwn(run.film.command_acks ?? {}, producer)) return `#${Number(number) + 1}`;
   if (index < 0) return abbreviate(name, MAX_LABEL_CHARS);
   return producers.length === 1 ? number : `${ALPHABET[index]?.toLowerCase()}${number}`;
-}
-
-function lossTime(run: Run, index: number, name: string): Micros {
-  const { lostAt, offset, partition, sent } = run.messages;
-  if (lostAt[index] === NEVER) return Infinity;
-  if (offset[index] !== NEVER) return lostAt[index];
-
-  // With acks=0 there is no offset to look for, so a new leader's log is searched for the name, among later records.
-  const history = run.partitions[partition[index]]?.history ?? [];
-  const takeover = history.find(({ from, value: { leader } }, span) => {
-    const isNewLeader = from > sent[index] && leader !== null && leader !== history[span - 1]?.value.leader;
-    const hasIt = ({ value, at }: Written) => value === name && at >= sent[index];
-    return isNewLeader && !writtenInLog(run, partition[index], leader, from).some(hasIt);
-  });
-  return Math.min(takeover?.from ?? Infinity, lostAt[index]);
-}
-
-type Written = ReturnType<typeof recordsOf>[number];
-
-function writtenInLog(run: Run, partition: number, broker: number, at: Micros): Written[] {
-  const written = recordsOf(run).filter((record) => record.partition === partition);
-  return within(written, rangesAt(run, partition, broker, at).ranges);
 }
 
 function rangesAt(run: Run, partition: number, broker: number, at: Micros): ReturnType<typeof logAt> {

@@ -3,7 +3,7 @@
 //! Every loss, election and change of an ISR gets into exactly one statement. If a later event has undone it, that
 //! statement is in the past tense. Of the other events that set a state, such as a process's status, only the last counts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::events::{Event, Remover, Total};
 use super::statement::{Change, Statement, merged};
@@ -37,6 +37,11 @@ pub(super) fn of(
     changes.extend(part.controller_elections());
     changes.extend(part.isr_changes());
     changes.extend(part.last_states().filter_map(|event| part.state_change(event, target)));
+
+    // Followers learn the high watermark after every message, which is worth a sentence only if it is all there is.
+    if let Some(letters) = run.letters.as_ref().filter(|_| changes.is_empty()) {
+        changes = part.watermark_moves(letters);
+    }
 
     changes.sort();
     merged(changes)
@@ -141,6 +146,25 @@ impl Part<'_> {
             Remover::Truncation => Some(Change::Truncated { broker }),
             Remover::Other => Some(Change::Gone { broker }),
         }
+    }
+
+    fn watermark_moves(&self, letters: &Letters) -> Vec<Named> {
+        let mut brokers: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+        for event in self.events {
+            let Event::WatermarkPassed { record: index, broker } = *event else { continue };
+            let record = &letters.records[index];
+            if self.run.partitions[record.partition].log(broker).watermark.at(self.until) > record.offset {
+                brokers.entry(index).or_default().insert(self.broker_name(record.partition, broker));
+            }
+        }
+
+        let named = |(record, brokers): (usize, BTreeSet<String>)| {
+            (
+                Change::KnownCommitted { brokers: Vec::from_iter(brokers) },
+                letters.records[record].name.clone(),
+            )
+        };
+        brokers.into_iter().map(named).collect()
     }
 
     fn elections(&self) -> Vec<Named> {

@@ -19,6 +19,7 @@ pub(super) enum Event {
     Lost(MessageId),
     Appended { record: usize },
     Stored { record: usize, broker: i32 },
+    WatermarkPassed { record: usize, broker: i32 },
     Flushed { record: usize, broker: i32 },
     Removed { record: usize, broker: i32, by: Remover },
     Read { record: usize, consumer: String, is_repeat: bool },
@@ -135,6 +136,10 @@ fn add_record(timeline: &mut Timeline, run: &Run, index: usize, record: &Record)
     for (&broker, log) in &partition.logs {
         let arrivals = crossings(&log.end, record.offset).filter(|at| run.has_record(broker, record, *at));
         timeline.extend(arrivals.map(|at| (at, Event::Stored { record: index, broker })));
+
+        let commits =
+            crossings(&log.watermark, record.offset).filter(|at| run.has_record(broker, record, *at));
+        timeline.extend(commits.map(|at| (at, Event::WatermarkPassed { record: index, broker })));
 
         let expiry = crossings(&log.start, record.offset).find(|at| run.has_record(broker, record, *at));
         timeline

@@ -83,6 +83,7 @@ pub enum Change {
     OnDisk,
     OnDiskAt { brokers: Vec<String> },
     Stored { broker: String },
+    KnownCommitted { brokers: Vec<String> },
 
     // The names are those of groups.
     Committed,

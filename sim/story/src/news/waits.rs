@@ -22,12 +22,14 @@ type Named = (WaitReason, String);
 struct Moment<'a> {
     run: &'a Run,
     at: Micros,
-    waits: Vec<&'a FilmWait>,
+    waits: Vec<FilmWait>,
 }
 
 /// Returns the news of a moment, which has no changes.
 pub(super) fn at(run: &Run, at: Micros) -> News {
-    let moment = Moment { run, at, waits: run.waits.iter().filter(|wait| wait.at == at).collect() };
+    let waits = run.waits.iter().filter(|wait| wait.at == at).map(without_past_causes).collect();
+    let moment = Moment { run, at, waits };
+
     let mut messages =
         Vec::from_iter(moment.of_kind(WaitKind::Message).flat_map(|wait| moment.explain(wait)));
     messages.extend(moment.unexplained_messages().map(|name| (WaitReason::Unknown, name)));
@@ -52,7 +54,7 @@ pub(super) fn at(run: &Run, at: Micros) -> News {
 
 impl Moment<'_> {
     fn of_kind(&self, kind: WaitKind) -> impl Iterator<Item = &FilmWait> {
-        self.waits.iter().copied().filter(move |wait| wait.kind == kind)
+        self.waits.iter().filter(move |wait| wait.kind == kind)
     }
 
     fn names_of_kind(&self, kind: WaitKind) -> Vec<String> {
@@ -227,6 +229,20 @@ impl Moment<'_> {
     fn seconds_until(&self, deadline: Micros) -> Option<i64> {
         (deadline > self.at).then(|| (deadline.saturating_sub(self.at) - 1) / SECOND + 1)
     }
+}
+
+/// Ends a chain at a process that has failed, which is simply down now. The further links are why it failed back then:
+///
+/// 1. broker-1 halts, because a cut keeps it from registering.
+/// 2. The cut is healed, and the partition still waits for broker-1.
+fn without_past_causes(wait: &FilmWait) -> FilmWait {
+    let mut wait = wait.clone();
+    let has_failed = |cause: &FilmCause| matches!(kind_of(cause), CauseKind::Halted | CauseKind::Crashed);
+    if let Some(index) = wait.causes.iter().position(has_failed) {
+        wait.causes.truncate(index + 1);
+        wait.causes[index].kind = CauseKind::Down.name().to_owned();
+    }
+    wait
 }
 
 /// Returns the first fault in a chain, with the process that has it.

@@ -102,6 +102,11 @@ impl Run {
             record.message = sender_of(record, &messages);
         }
 
+        for letter in messages.iter_mut().filter(|letter| letter.message.offset.is_none()) {
+            let takeover = self.takeover_without(letter, &records);
+            letter.message.lost = letter.message.lost.map(|found| takeover.map_or(found, |at| at.min(found)));
+        }
+
         // Whole names have matched the records with their messages, and short ones go into sentences.
         let names =
             messages.iter_mut().map(|it| &mut it.name).chain(records.iter_mut().map(|it| &mut it.name));
@@ -109,6 +114,21 @@ impl Run {
 
         let readings = self.read_readings(document, &records)?;
         Ok(Some(Letters { messages, records, readings }))
+    }
+
+    /// Returns the first time at which a broker begins to lead without a message that has been sent. With acks=0 a message
+    /// has no offset, so only its name can show that.
+    fn takeover_without(&self, letter: &Letter, records: &[Record]) -> Option<Micros> {
+        let partition = &self.partitions[letter.message.partition?];
+        let sent = letter.message.answered?;
+        let copies = records.iter().filter(|record| record.message == Some(letter.id()));
+
+        partition.commits.iter().filter(|commit| commit.at > sent).find_map(|commit| {
+            let leader = commit.after.leader.filter(|_| commit.after.leader != commit.before.leader)?;
+            let is_up = !self.broker(&partition.cluster, leader).at(commit.at).value.is_down();
+            let has_it = copies.clone().any(|record| self.has_record(leader, record, commit.at));
+            (is_up && !has_it).then_some(commit.at)
+        })
     }
 
     fn name_of(&self, message: &Message, records: &[Record], document: &Document) -> String {

@@ -12,6 +12,8 @@ mod results;
 mod topic;
 mod transactions;
 
+use std::collections::BTreeMap;
+
 use broker_core::event::ConfigResource;
 use history::film::format::{
     AcksChange, Client, Document, Fact, FilmError, FilmTimer, FilmWait, Focus, HostFault, Intercept, Kind,
@@ -23,7 +25,7 @@ use crate::spans::Micros;
 pub use group::{Group, Skipped};
 pub use history::film::format::Reason;
 pub use lane::Lane;
-use letters::Letters;
+use letters::{Letters, MessageId};
 pub use owners::Owner;
 pub use partition::{Commit, Leadership, Partition, ReplicaState};
 pub use process::{Process, Status};
@@ -65,8 +67,8 @@ pub struct Run {
     pub groups: Vec<Group>,
     /// One for each cluster.
     pub quorums: Vec<Quorum>,
-    /// The time of the loss of each message whose fate is lost, in the order of the film's table.
-    pub(crate) loss_times: Vec<Micros>,
+    /// The time of the loss of each message whose fate is lost. Their order is that of the film's table.
+    pub(crate) loss_times: BTreeMap<MessageId, Micros>,
     /// `None` if the run has too many messages to name them.
     pub(crate) letters: Option<Letters>,
     /// Only lessons and sessions have waits and timers.
@@ -104,7 +106,7 @@ impl Run {
             topics: Vec::new(),
             groups: Vec::new(),
             quorums: Vec::new(),
-            loss_times: Vec::new(),
+            loss_times: BTreeMap::new(),
             letters: None,
             waits: std::mem::take(&mut document.waits),
             timers: std::mem::take(&mut document.timers),
@@ -117,6 +119,8 @@ impl Run {
         run.read_groups(&document)?;
         run.read_quorums(&document);
         run.letters = run.read_letters(&document)?;
+        let letters = run.letters.iter().flat_map(|letters| &letters.messages);
+        run.loss_times.extend(letters.filter_map(|letter| Some((letter.id(), letter.message.lost?))));
         let commits = document.rows(&document.commits, ["at", "partition", "offset"])?;
         document.traces.into_iter().for_each(|trace| run.read_lane(trace, &commits));
         Ok(run)

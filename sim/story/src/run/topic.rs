@@ -95,7 +95,8 @@ impl Run {
             topics[partition.topic].partitions.push(partition.index);
         }
         let messages = self.read_messages(document)?;
-        self.loss_times = messages.iter().filter_map(|message| message.lost).collect();
+        self.loss_times =
+            messages.iter().filter_map(|it| Some(((it.producer, it.number), it.lost?))).collect();
         for own in messages.chunk_by(|one, next| one.producer == next.producer) {
             // A message that was never sent has no partition. It belongs to the topic of the one before it.
             let topic_of = |message: &Message| Some(self.partitions[message.partition?].topic);
