@@ -1,6 +1,8 @@
 /**
  * Personal Checks: every value of every choice can be solved, a copy seldom solves the task of another name, and `grade`
  * goes by the name alone. CHAPTER selects chapters by a part of their name, and STUDENTS sets the size of the class.
+ *
+ * All values and the copies take minutes, and need HIGHWATER_LONG. Without it, each Check gets only its last values.
  */
 
 import assert from "node:assert/strict";
@@ -19,6 +21,7 @@ import { LESSON_FILES, writeCourse } from "./lesson-runs.ts";
 import { choicesOf, firstValues, ownProof, ownTaskOf, proofOf } from "./proofs.ts";
 import { runnerOf, serve } from "./simulator.ts";
 
+const IS_LONG = process.env.HIGHWATER_LONG !== undefined;
 const CLASS = Array.from({ length: Number(process.env.STUDENTS ?? 4) }, (_, index) => `Student ${index + 1}`);
 /** The Checks that name the fewest brokers accept 2 of 20 copies, and the others far fewer. */
 const MAX_SHARE_OF_COPIES = 0.1;
@@ -38,11 +41,11 @@ for (const name of CHAPTERS) {
   test(`${name}: each value of each choice fits the words, and is solved only by its solution`, { skip }, async () => {
     const choices = Object.entries(choicesOf(name));
     const rounds = Math.max(...choices.map(([, values]) => values.length));
-    for (let round = 0; round < rounds; round++) {
-      // Strides of 1 and 3 put the brokers in ascending and in other orders.
-      const stride = rounds % 3 !== 0 && round % 2 === 1 ? 3 : 1;
+    for (let round = IS_LONG ? 0 : rounds - 1; round < rounds; round++) {
+      // The brokers' numbers rise in even rounds, and fall in odd ones.
+      const direction = round % 2 === 0 ? 1 : -1;
       const turned = choices.map(([names, values]) => {
-        const order = values.map((_, index) => values[(round + index * stride) % values.length]);
+        const order = values.map((_, index) => values.at((round + index * direction) % values.length));
         return [names, order] as const;
       });
       const file = JSON.parse(textOf(name));
@@ -81,7 +84,9 @@ async function solvedBy(student: string, name: string): Promise<{ session: Sessi
   return { session, attempt: { ...attempt, personal: true } };
 }
 
-test("few copies solve the Check of another name", { skip }, async (context) => {
+const needsLong = skip || (!IS_LONG && "HIGHWATER_LONG is not set");
+
+test("few copies solve the Check of another name", { skip: needsLong }, async (context) => {
   let total = 0;
   for (const name of CHAPTERS) {
     const solved = [];
