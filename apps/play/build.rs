@@ -11,7 +11,7 @@ const HINT_KEY: &str = "\"hint\": \"";
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed={LESSONS}");
-    let is_for_page = env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|arch| arch == "wasm32");
+    let is_for_page = env::var_os("CARGO_CFG_TARGET_ARCH").is_some_and(|arch| arch == "wasm32");
 
     let copies = Path::new(&env::var_os("OUT_DIR").expect("Cargo sets OUT_DIR")).join("lessons");
     if copies.exists() {
