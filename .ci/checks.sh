@@ -44,7 +44,7 @@ check script-tests 3 "checked linters mdbook" \
 check licences 3 cargo-deny "cargo deny check --hide-inclusion-graph licenses bans sources"
 
 job merge page
-check page 15 "checked page-modules chromium" \
+check page 25 "checked page-modules chromium" \
   "cd page && HIGHWATER=../$checked LESSON_SEEDS=1 CLICK_SEQUENCES=5 WORK_SEEDS=1 node check short && git diff --exit-code dist"
 
 job merge programs
@@ -254,6 +254,7 @@ check more-plans 120 "checked python" "
     two-racks-and-a-witness version-4.0 --jobs 2"
 check production-plans 30 "" "SAMPLED_PLANS=300 $all_tests shortcuts_hide_nothing"
 check ci-guide 60 "" "FULL_SWEEPS=1 cargo slow-tests ci_guide:: --test-threads 1"
+check all-designs 15 "" "ALL_DESIGNS=1 cargo slow-tests every_design_gets_the_mark"
 check page-work 30 "checked page-modules chromium" "cd page && HIGHWATER=../$checked WORK_SEEDS=40 node check work"
 
 job hunt kafka

@@ -161,10 +161,10 @@ fn the_course_is_assigned_unless_a_task_is_named() {
 
     let printed = project.highwater("grade . --csv marks.csv");
     let rows = [
-        "Ben 0 of 21 solved",
+        "Ben 0 of 24 solved",
         "lesson-02-follower-dies not handed in lesson-03-leader-dies not solved",
-        "18 tasks not handed in lesson-04-acks to lesson-21-how-many-faults",
-        "Åse Ærø 0 of 21 solved",
+        "21 tasks not handed in lesson-04-acks to lesson-24-design",
+        "Åse Ærø 0 of 24 solved",
         &format!("not assigned: {CHALLENGE} solved"),
     ];
     printed.assert(1, &rows);
@@ -336,4 +336,42 @@ fn a_name_is_written_as_typed_unless_it_could_be_a_formula() {
         assert!(csv.starts_with(&format!("{header}{cell},\"a.json\",0,\"not solved\",")), "{csv}");
         assert!(!project.highwater("grade a.json").stdout.contains('\u{1b}'));
     }
+}
+
+#[test]
+#[ignore = "slow: cargo slow-tests"]
+fn a_design_is_marked_by_the_search_and_nothing_else_passes_for_one() {
+    let project = Project::with(&[]);
+    let faults = json!({ "faults": ["kill"], "max_faults": 1 });
+    let mut no_outage = faults.clone();
+    no_outage["max_outage"] = "30s".into();
+    let mut task = chapter(2);
+    task["chapter"]["check"] =
+        json!({ "show": "Design it.", "design": [{ "no_loss": faults, "no_outage": no_outage }] });
+    project.write("mine.json", &task.to_string());
+
+    let design = |brokers: u32, min_isr: u32| json!({ "brokers": brokers, "racks": 1, "replicas": 2, "min_isr": min_isr, "acks": "all", "unclean": false });
+    let answers = [design(2, 1), design(2, 2), design(3, 1), json!("none"), design(9, 1)];
+    for (index, answer) in answers.iter().enumerate() {
+        let entry = json!({ "task": "mine", "seed": "7", "form": { "designs": [answer] } });
+        let file = json!({ "highwater_hand_in": 1, "student": format!("s{index}"), "tasks": [entry] });
+        project.write(&format!("class/{index}.json"), &file.to_string());
+    }
+    project.write("class/steps.json", &hand_in("steps", "mine", json!([])).to_string());
+    task["from"] = "highwater shell --seed 7".into();
+    task.as_object_mut().unwrap().remove("chapter");
+    project.write("class/session.json", &task.to_string());
+
+    project.highwater("grade mine.json class").assert(
+        1,
+        &[
+            "7 files: 1 of 7 solved",
+            "requirement 1: this stops writes until the repair: kill broker-1",
+            "requirement 1: a design with fewer brokers meets it",
+            "requirement 1: a design exists",
+            "found 9 in \"brokers\", expected 1 to 4",
+            "no Check that steps could solve",
+            "is solved in its form, and not in a session",
+        ],
+    );
 }

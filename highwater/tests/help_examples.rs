@@ -35,7 +35,7 @@ const QUICK: &[Claim] = &[
     ("Print one, as a start for your own", 0, r#""kill": "broker-1""#, &[]),
     ("Start with three brokers and a controller", 0, "^seed ", &[]),
     ("Run a lab sheet on the cluster of its compose file", 0, "Created topic orders", &[]),
-    ("Mark a folder of students' files, and write a spreadsheet", 1, "0 of 21 solved", &["marks.csv"]),
+    ("Mark a folder of students' files, and write a spreadsheet", 1, "0 of 24 solved", &["marks.csv"]),
     ("Count only the chapters that you have assigned", 1, "0 of 2 solved", &[]),
     ("Grade a session that was saved with `save homework.json`", 0, "kill-broker-1: solved", &[]),
     ("Validate a scenario with all its variants", 0, "1 file valid; nothing was run", &[]),

@@ -28,7 +28,15 @@ const LAYERS: &[&[&str]] = &[
     &["reports", "page/embed"],
     &["addons/supervisor", "addons/programs", "addons/services", "addons/apache"],
     &["real/server", "real/live", "real/control"],
-    &["apps/bash", "apps/import", "apps/render", "apps/service-test", "apps/shell", "apps/play"],
+    &[
+        "apps/bash",
+        "apps/import",
+        "apps/render",
+        "apps/service-test",
+        "apps/shell",
+        "apps/attack",
+        "apps/play",
+    ],
     &["highwater", "page/wasm"],
     &["examples/async-service", "tests/data"],
 ];

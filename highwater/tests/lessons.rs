@@ -201,6 +201,14 @@ fn a_personal_check_is_rehearsed_with_each_choice() {
 fn a_mistake_in_a_chapter_is_refused_with_its_place() {
     let folder = folder("lessons-mistakes");
     let goal = |goal: Value| task_with(json!({ "goals": [goal] }));
+    let check = |mut check: Value| {
+        check["show"] = "Solve it".into();
+        json!({ "chapter": { "check": check } })
+    };
+    let requirement = |fault: &str, max_outage: &str| {
+        let no_outage = json!({ "faults": [fault], "max_faults": 1, "max_outage": max_outage });
+        json!({ "no_loss": { "faults": [fault], "max_faults": 1 }, "no_outage": no_outage })
+    };
     for (keys, expected) in [
         (json!({ "language": "norsk" }), "expected a language tag"),
         (json!({ "labels": { "course.nxt": "Neste" } }), r#"did you mean "course.next"?"#),
@@ -231,6 +239,14 @@ fn a_mistake_in_a_chapter_is_refused_with_its_place() {
         (task_with(json!({ "goals": [] })), "this task has no goal"),
         (task_with(json!({ "invariants": [{ "label": "up" }] })), "the same label twice"),
         (task_with(json!({ "invariants": [{ "label": "a" }] })), "this invariant has no condition"),
+        (task_with(json!({ "design": [] })), "a task with \"goals\" has no use for \"design\""),
+        (check(json!({ "design": [] })), "this task has no requirement"),
+        (check(json!({ "design": [requirement("kill", "30s")], "steps": [] })), "has no use for \"steps\""),
+        (check(json!({ "design": [requirement("cut", "30s")] })), "stalls, whatever the design"),
+        (check(json!({ "design": [requirement("kill", "1s")] })), "expected a duration from 2s to 10m"),
+        (check(json!({ "find_seed": { "seeds": 5 } })), "no invariant that a seed could break"),
+        (check(json!({ "write_invariant": { "seeds": 5, "repair": {} } })), "this repair changes nothing"),
+        (check(json!({})), "this task has no goal"),
         (goal(json!({ "label": "a", "expect": [] })), "this goal has no condition"),
         (
             goal(json!({ "label": "a", "expect": [{ "client": "shoe", "acked": 1 }] })),

@@ -40,7 +40,8 @@ const { page, problems } = await visit(browser, server.url);
 const chapters = LESSON_FILES.map((file) =>
   chapterOf({ name: basename(file, ".json"), text: readFileSync(file, "utf8") }),
 );
-const tasks = chapters.filter(({ check }) => check !== null);
+// attack.browser.ts solves the Checks with a form.
+const tasks = chapters.filter(({ check }) => check !== null && !check.hasForm);
 
 async function begin(name: string): Promise<void> {
   // A test that has failed may have left a dialog open.
@@ -117,7 +118,7 @@ function testAttempts(kind: string, inputsOf: (name: string) => readonly Input[]
     assert.equal(JSON.parse(readFileSync(file, "utf8")).tasks.length, solves ? tasks.length : 0);
     if (!solves) return;
 
-    const table = grade(...LESSON_FILES, file);
+    const table = grade(...tasks.map(({ name }) => `../scenarios/lessons/${name}.json`), file);
     assert.match(table, new RegExp(`Åse Ødegård +${tasks.length} of ${tasks.length} solved`));
     for (const { name } of tasks) assert.match(table, new RegExp(`${name} +solved`));
   });

@@ -95,7 +95,7 @@ test("few copies solve the Check of another name", { skip: needsLong }, async (c
     let passed = 0;
     for (const copier of solved) {
       for (const { attempt } of solved.filter((author) => author !== copier)) {
-        passed += Number(await copier.session.isSolvedBy(attempt.steps));
+        passed += Number(await copier.session.isSolvedBy(attempt.steps ?? []));
       }
     }
     context.diagnostic(`${name}: ${passed} of ${CLASS.length * (CLASS.length - 1)} copies`);
@@ -130,7 +130,7 @@ test("grade goes by the name, whatever else a file says", { skip }, async () => 
     assert.match(mark(student, {}), /dies +solved\n/);
     assert.match(mark(student, { personal: false }, "--personal"), /dies +solved\n/);
   }
-  assert.match(mark("Bo", {}), /not solved.*\n.*which is not that of this name/);
+  assert.match(mark("Bo", {}), /not solved +made with seed \d+, which is not that of this name/);
   assert.match(mark("Bo", { seed, personal: false }, "--personal"), /dies +not solved/);
   assert.match(mark(" ", {}), /not marked +the task is personal, and the file has no name/);
 

@@ -111,9 +111,10 @@ export async function fillIn(page: Page, form: string, fields: Record<string, st
 }
 
 export async function type(page: Page, text: string): Promise<void> {
-  // Try has no terminal, but shares its session with Type.
+  // Try has no terminal, but Type can take over its session.
   const isInTry = await has(page, '[data-tab="try"]');
   if (isInTry) await click(page, "#chapter-tab-type");
+  if (isInTry && (await has(page, control("shared_cluster")))) await click(page, control("shared_cluster"));
 
   if (!(await has(page, ".terminal"))) await click(page, control("terminal"));
   await page.fill(".terminal-line textarea", text);

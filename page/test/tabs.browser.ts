@@ -138,6 +138,8 @@ test("work survives a change of tab, of stop and of chapter, and a reload", asyn
   await perform(page, kill("broker-2"), WAIT);
   const shared = await seen(page);
   await openTab(page, "type");
+  assert.deepEqual([await has(page, control("insert")), (await seen(page)).isr["orders-0"]], [true, [1, 2, 3]]);
+  await press(page, "shared_cluster");
   await page.reload();
   await shows(page, "type");
   assert.deepEqual(await seen(page), shared);

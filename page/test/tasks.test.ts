@@ -24,7 +24,7 @@ import { runnerOf, serve } from "./simulator.ts";
 
 interface ChapterTabs {
   readonly type?: { readonly prompts?: readonly { readonly type?: string }[] };
-  readonly check?: object;
+  readonly check?: { readonly goals?: object };
 }
 
 const SEED = process.env.SEED ?? "7";
@@ -154,7 +154,8 @@ for (const file of LESSON_FILES) {
     });
   }
 
-  if (tabs.check === undefined) continue;
+  // attack.browser.ts solves the Checks with a form.
+  if (tabs.check?.goals === undefined) continue;
   test(`${name}, Check: unsolved if untouched`, { skip }, async () => {
     const { invariants } = await assertAttempt(file, [], false);
     assert.deepEqual(
@@ -166,7 +167,7 @@ for (const file of LESSON_FILES) {
   test(`${name}, Check: solved by its solution`, { skip }, async () => {
     await assertAttempt(file, proof.solution, true);
   });
-  for (const [moves, inputs] of Object.entries(FIRST_MOVES)) {
+  for (const [moves, inputs] of Object.entries(FIRST_MOVES).slice(process.env.HIGHWATER_LONG ? 0 : -1)) {
     const sends = inputs.some(({ kind }) => kind === "send");
     // The producer of this chapter sends by itself, so there is no button Send.
     if (sends && !chapter.text.includes('"count": 0')) continue;

@@ -10,6 +10,7 @@ mod catalog;
 mod codec;
 mod error;
 mod feed;
+mod form;
 mod input;
 mod run;
 mod session;
@@ -24,6 +25,7 @@ use serde::de::DeserializeOwned;
 use catalog::Catalog;
 use error::RequestError;
 pub use error::crash_response;
+use form::Forms;
 use session::Sessions;
 use work::Work;
 
@@ -38,6 +40,8 @@ pub enum Call {
     Play,
     /// Responds with the text and the seed of a chapter's Check for one student.
     Task,
+    /// Attacks the answer in the form of a Check.
+    Attack,
     /// Ends the run or the command that is in progress for `{"page": …}`.
     Stop,
     /// Responds with `{}`, which shows that the simulator can be reached.
@@ -45,7 +49,8 @@ pub enum Call {
 }
 
 impl Call {
-    pub const ALL: [Call; 6] = [Call::Scenarios, Call::Run, Call::Play, Call::Task, Call::Stop, Call::Ping];
+    pub const ALL: [Call; 7] =
+        [Call::Scenarios, Call::Run, Call::Play, Call::Task, Call::Attack, Call::Stop, Call::Ping];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -53,6 +58,7 @@ impl Call {
             Call::Run => "run",
             Call::Play => "play",
             Call::Task => "task",
+            Call::Attack => "attack",
             Call::Stop => "stop",
             Call::Ping => "ping",
         }
@@ -74,14 +80,21 @@ pub struct Simulator {
     platform: Platform,
     catalog: Catalog,
     sessions: Sessions,
+    forms: Forms,
     work: Work,
 }
 
 impl Simulator {
     /// Creates a simulator that offers `files`, besides the built-in ones.
     pub fn new(program: String, platform: Platform, files: Vec<ScenarioFile>) -> Simulator {
-        let (sessions, work) = (Sessions::default(), Work::default());
-        Simulator { program, platform, catalog: Catalog::new(files), sessions, work }
+        Simulator {
+            program,
+            platform,
+            catalog: Catalog::new(files),
+            sessions: Sessions::default(),
+            forms: Forms::default(),
+            work: Work::default(),
+        }
     }
 
     /// Returns the response to a request. It does not panic.
@@ -92,6 +105,7 @@ impl Simulator {
             Call::Run => self.run(&parse(body)?),
             Call::Play => self.play(parse(body)?),
             Call::Task => self.own_task(&parse(body)?),
+            Call::Attack => self.attack(&parse(body)?),
             Call::Stop => Ok(self.work.stop(&parse(body)?)),
             Call::Ping => Ok("{}".to_owned()),
         }));

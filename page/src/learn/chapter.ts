@@ -35,6 +35,10 @@ interface TryTab extends Playable {
 export interface Task extends Playable {
   readonly hint: string;
   readonly maxFaults: number | null;
+  /** True if the answer is a design, a seed or an invariant, and not steps. */
+  readonly hasForm: boolean;
+  /** The text with which the student's invariant begins, or null if the task asks for none. */
+  readonly draft: string | null;
 }
 
 export interface Chapter extends Wording {
@@ -138,7 +142,9 @@ function prompt(fields: Step): Prompt {
 
 function taskOf(fields: Step): Task {
   const maxFaults = typeof fields.max_faults === "number" ? fields.max_faults : null;
-  return { ...playable(fields), hint: String(fields.hint ?? ""), maxFaults };
+  const hasForm = ["design", "find_seed", "write_invariant"].some((key) => key in fields);
+  const draft = "write_invariant" in fields ? String(fieldsOf(fields.write_invariant).draft ?? "") : null;
+  return { ...playable(fields), hint: String(fields.hint ?? ""), maxFaults, hasForm, draft };
 }
 
 /** In Check, `controls` are the rules of the task. Elsewhere, they only choose what is up front. */

@@ -6,7 +6,6 @@ import { chapterOf } from "./chapter.ts";
 import { course } from "./course.ts";
 import { leftForLab, openChapter, showContents, showLessonView } from "./navigation.ts";
 import { enter, tabsOf } from "./tabs.ts";
-import { workOf } from "./work.ts";
 
 export function LessonViewButton({ run }: { run: Run }) {
   const { text, go } = wayBack(run);
@@ -24,7 +23,8 @@ function wayBack(run: Run): { text: string; go: () => void } {
 
   const text = "← Back to the chapter";
   const left = leftForLab.value;
-  if (left !== null && left !== "contents") return { text, go: () => enter(left, workOf(left.chapter).shared) };
+  if (left !== null && left !== "contents")
+    return { text, go: () => enter(left, "slot" in left ? String(left.slot) : null) };
   // After a reload, only the lab tells where the student has come from.
   const chapter = course.value.find(({ labs }) => labs.includes(run.lab.name));
   if (left === null && chapter !== undefined) return { text, go: () => openChapter(chapter) };

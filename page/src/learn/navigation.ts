@@ -1,6 +1,7 @@
 /** Where the student is: which view, which chapter, which answer and which stop. The stop follows from the playhead. */
 
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import { attacksOf } from "../attack/attacks.ts";
 import { label, setWording } from "../labels.ts";
 import { describeError, isSession } from "../play/session.ts";
 import type { Run } from "../run/run.ts";
@@ -15,18 +16,7 @@ import { canLoad, course, courseSeed, knownRun, loadRun, remember, type Wanted }
 import { instant, play, stopMotion } from "./motion.ts";
 import { changeTimes } from "./script.ts";
 import { type Answer, isLesson, questionOf, stopsOf } from "./stops.ts";
-import {
-  desk,
-  dropSessions,
-  enter,
-  hasOwnStart,
-  lacksName,
-  openTab,
-  type Place,
-  place,
-  slotOfStop,
-  tabsOf,
-} from "./tabs.ts";
+import { dropSessions, enter, hasOwnStart, lacksName, openTab, type Place, place, slotOfStop, tabsOf } from "./tabs.ts";
 import { changeWork, homeworkName, setFinished, workOf } from "./work.ts";
 
 /** The reason why the last click had no effect, or "". */
@@ -140,8 +130,8 @@ export function startNavigation(): void {
   });
   // A personal Check follows the name, which another tab of the browser can change too.
   effect(() => {
-    const here = desk.value;
-    if (here === null || place.value !== here || view.value !== "lesson") return;
+    const here = place.value;
+    if (here === null || view.value !== "lesson") return;
     if (homeworkName.value !== "" && lacksName(here)) untracked(() => enter(here));
   });
   // The first call compiles the simulator of a file, in a worker. That is done before a student comes to Try.
@@ -315,12 +305,13 @@ export function goForward(): void {
   const here = place.peek();
   if (instant.peek() !== null) stopMotion();
   else if (here?.tab === "watch" && here.origin !== null) nextOf(here.origin.run, here.origin.stop)?.go();
+  else if (attacksOf(run.peek())?.step(1)) return;
   else if (here !== null) (here.tab === "type" ? afterPrompt(here) : afterTab(here))?.go();
 }
 
 export function goBack(): void {
   const here = place.peek();
-  if (here === null) return;
+  if (here === null || attacksOf(run.peek())?.step(-1)) return;
   const { chapter, tab, origin } = here;
   const tabs = tabsOf(chapter);
 

@@ -1,7 +1,9 @@
 /** The page's root component while it has a run: the list of chapters, a tab of a chapter, or Details. */
 
+import { attacksOf } from "../attack/attacks.ts";
+import { FormView } from "../attack/open.tsx";
 import { App } from "../view/app.tsx";
-import { view } from "../view/state.ts";
+import { run, view } from "../view/state.ts";
 import { CheckView } from "./check-view.tsx";
 import { Contents } from "./contents.tsx";
 import { Frame } from "./frame.tsx";
@@ -21,10 +23,14 @@ export function Root() {
   );
 }
 
-function TabView({ place: { chapter, tab, origin } }: { place: Place }) {
+function TabView({ place }: { place: Place }) {
+  const { chapter, tab, origin } = place;
   // A chapter without Watch is here only while its first session starts.
   if (tab === "watch") return origin !== null && chapter.watch ? <StopView run={origin.run} /> : null;
-  if (desk.value !== null && lacksName(desk.value)) return <NameForm />;
+  if (lacksName(place)) return <NameForm />;
+
+  const attacks = attacksOf(run.value);
+  if (attacks !== undefined) return <FormView attacks={attacks} />;
 
   const View = { try: TryView, type: TypeView, check: CheckView }[tab];
   return desk.value && <View desk={desk.value} />;

@@ -8,6 +8,8 @@
  */
 
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
+import { attacksOf } from "../attack/attacks.ts";
+import { prepareForm } from "../attack/open.tsx";
 import { label } from "../labels.ts";
 import { SessionConnection, type Start } from "../play/connection.ts";
 import { describeError, FREE_PLAY, Session, sessionOf, type Turn } from "../play/session.ts";
@@ -52,7 +54,7 @@ interface Seat {
 }
 
 /** A place whose own start is known. In Check, its chapter has the student's own words. */
-interface ReadyPlace extends Place {
+export interface ReadyPlace extends Place {
   readonly own: Seat;
   /** The name from which that start follows, or "". */
   readonly student: string;
@@ -70,10 +72,12 @@ const CHOSEN = "chosen";
 /** The last session that was shown. */
 export const desk = signal<Desk | null>(null);
 
-export const place = computed((): Place | null => {
+export const place = computed((): Place | ReadyPlace | null => {
   const shown = run.value;
   if (shown === null) return null;
   if (sessionOf(shown) !== undefined) return desk.value;
+  const attacks = attacksOf(shown);
+  if (attacks !== undefined) return attacks.place;
   return {
     chapter: chapterOf(shown.lab),
     seed: shown.lab.seed,
@@ -147,17 +151,25 @@ export function hasOwnStart(here: Place | Desk): boolean {
 }
 
 /** True if a personal Check has no name yet, or was opened for another. */
-export function lacksName({ tab, chapter, student }: Desk): boolean {
+export function lacksName(here: Place | ReadyPlace): boolean {
+  if (!("student" in here)) return false;
+  const { tab, chapter, student } = here;
   return tab === "check" && chapter.isPersonal && (student === "" || student !== homeworkName.value);
 }
 
-/** Opens a tab of the chapter on the screen. Try and Type go on with the session that the student has worked in. */
+/** True for a tab Type whose prompts need its own cluster. Otherwise Type shares its session with Try. */
+function hasPrompts({ tab, chapter }: Place): boolean {
+  return tab === "type" && Boolean(chapter.type?.length);
+}
+
+/** Opens a tab of the chapter on the screen. Try goes on with the session that the student has worked in. */
 export async function openTab(tab: ChapterTab): Promise<void> {
   const here = place.peek();
   if (here === null || (here.tab === tab && !isLoading.peek())) return;
   const wanted = { ...here, tab };
   const followsWatch = tab === "try" && here.tab === "watch" && hasChosenStop.peek();
-  await enter(wanted, followsWatch ? slotOfStop(wanted) : workOf(here.chapter).shared);
+  const shared = hasPrompts(wanted) ? null : workOf(here.chapter).shared;
+  await enter(wanted, followsWatch ? slotOfStop(wanted) : shared);
 }
 
 /** Opens a tab with the session of a slot. Without work in that slot, the tab has its own start. */
@@ -175,9 +187,21 @@ export async function enter(wanted: Place, slot: string | null = null): Promise<
   let seated: Promise<void> | undefined;
   await whenLoaded(prepare(simulator, wanted), (ready) => {
     const seat = seatOf(ready, slot);
-    seated = sitDown(ready, seat.slot, seat.start, "lesson");
+    const hasForm = tab === "check" && ready.chapter.check?.hasForm;
+    seated = hasForm ? openForm(simulator, ready) : sitDown(ready, seat.slot, seat.start, "lesson");
   });
   await seated;
+}
+
+function openForm(simulator: Runner, wanted: ReadyPlace): Promise<void> {
+  return whenLoaded(prepareForm(simulator, wanted), (showForm) => {
+    batch(() => {
+      problem.value = "";
+      showForm();
+      view.value = "lesson";
+    });
+    writeUrl();
+  });
 }
 
 function seatOf(ready: ReadyPlace, slot: string | null): Seat {
@@ -247,7 +271,7 @@ async function testOtherEditions(simulator: Runner, chapter: Chapter, start: Sta
 
   for (const { attempt } of solutionsOf(chapter)) {
     const connection = new SessionConnection(simulator, { ...start, seed: attempt.seed });
-    const isSolved = await connection.isSolvedBy(attempt.steps);
+    const isSolved = await connection.isSolvedBy(attempt.steps ?? []);
     const isDeleted = sessions !== openedIn;
     if (isDeleted) return;
     if (isSolved) return keepSolution(chapter, attempt);
@@ -280,14 +304,16 @@ function follow(opened: Desk, key: string): void {
   });
 }
 
-function store({ chapter, slot, session }: Desk): void {
+function store(here: Desk): void {
+  const { chapter, slot, session } = here;
   const inputs = session.inputs.peek();
   const isTouched = inputs.length > 0 || slot === CHOSEN;
   const { sessions } = workOf(chapter);
 
   if (session.start.tab !== "check") {
     const saved = isTouched ? { start: session.start, inputs } : undefined;
-    changeWork(chapter, { sessions: { ...sessions, [slot]: saved }, shared: slot });
+    const shared = hasPrompts(here) && hasOwnStart(here) ? workOf(chapter).shared : slot;
+    changeWork(chapter, { sessions: { ...sessions, [slot]: saved }, shared });
   } else {
     changeWork(chapter, { sessions: { ...sessions, [slot]: { inputs } } });
   }
@@ -355,8 +381,9 @@ export async function startIdle(): Promise<void> {
 }
 
 /** Returns the URL fragment of a tab. It names the start of the session, and the browser's storage has the rest. */
-export function linkToDesk(here: Desk): string {
-  const { origin, seed, tab, slot } = here;
+export function linkToTab(here: ReadyPlace | Desk): string {
+  const { origin, seed, tab } = here;
+  const slot = "slot" in here ? here.slot : here.own.slot;
   const link =
     origin === null
       ? new URLSearchParams({ lab: FREE_PLAY, seed })

@@ -6,7 +6,7 @@ import type { Session } from "../play/session.ts";
 import { insertCommand, Terminal, TerminalKey } from "../play/terminal.tsx";
 import { Dots, NextButton, Panel, Sign, useScrollToWords } from "./frame.tsx";
 import { afterPrompt, promptIndex } from "./navigation.ts";
-import { type Desk, hasOwnStart } from "./tabs.ts";
+import { type Desk, enter, hasOwnStart } from "./tabs.ts";
 import { answerOf, RestartButtons, SessionScene } from "./try-view.tsx";
 import { changeWork, workOf } from "./work.ts";
 
@@ -16,7 +16,8 @@ export function TypeView({ desk }: { desk: Desk }) {
   const index = promptIndex(chapter);
   useScrollToWords(index);
   const prompt = prompts.at(index);
-  const isDone = workOf(chapter).typed.includes(index);
+  const { typed, shared, sessions } = workOf(chapter);
+  const isDone = typed.includes(index);
   const words = prompt
     ? { headline: prompt.show, note: prompt.note }
     : (answerOf(session) ?? { headline: label("type.invitation"), note: label("type.note") });
@@ -31,6 +32,11 @@ export function TypeView({ desk }: { desk: Desk }) {
     <>
       <div>
         <RestartButtons desk={desk} />
+        {hasOwnStart(desk) && shared !== desk.slot && sessions[shared] !== undefined && (
+          <button type="button" class="quiet" data-control="shared_cluster" onClick={() => enter(desk, shared)}>
+            {label("type.shared_cluster")}
+          </button>
+        )}
       </div>
       <Dots
         headlines={prompts.map(({ show }) => show)}

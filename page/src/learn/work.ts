@@ -38,6 +38,8 @@ export interface Work {
   /** The index of the prompt that Type shows, and the prompts that were answered. */
   readonly prompt: number;
   readonly typed: readonly number[];
+  /** What the student has entered in the form of a Check, by the seed of the name if the Check is personal. */
+  readonly drafts?: Readonly<Record<string, object | undefined>>;
   /** The last edition whose marker has refused the solutions of the others. */
   readonly outdatedIn?: string;
 }
@@ -181,7 +183,7 @@ function writeSolution(key: string, record: object): void {
 /** Returns null for a damaged attempt, for which `grade` would refuse the whole hand-in. */
 function asAttempt(stored: Json | undefined): Attempt | null {
   if (!isJsonObject(stored)) return null;
-  const { task, seed, steps } = stored;
-  const isWhole = typeof task === "string" && typeof seed === "string" && Array.isArray(steps);
-  return isWhole ? { ...stored, task, seed, steps } : null;
+  const { task, seed, steps, form } = stored;
+  const isWhole = typeof task === "string" && typeof seed === "string" && (Array.isArray(steps) || isJsonObject(form));
+  return isWhole ? { ...stored, task, seed } : null;
 }

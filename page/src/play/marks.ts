@@ -5,7 +5,9 @@ export interface Attempt {
   /** The name of the chapter. */
   readonly task: string;
   readonly seed: string;
-  readonly steps: readonly unknown[];
+  /** An attempt has either of these two. */
+  readonly steps?: readonly unknown[];
+  readonly form?: object;
   /** True if its task had the seed and the choices of the student's name. */
   readonly personal?: boolean;
 }

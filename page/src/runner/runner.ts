@@ -45,7 +45,7 @@ export interface FilledChapter {
   readonly seed: string | null;
 }
 
-export type Call = "scenarios" | "run" | "play" | "task";
+export type Call = "scenarios" | "run" | "play" | "task" | "attack";
 
 /** Carries requests to a simulator: WebAssembly in a worker, or `highwater ui`. */
 export interface Transport {
@@ -85,6 +85,11 @@ export class Runner {
   async task(request: { name: string; text: string; student?: string }): Promise<FilledChapter | Failure> {
     const response = await this.transport.send("task", request);
     return failureOf(response) ?? JSON.parse(response);
+  }
+
+  /** Sends a request of a Check with a form, and returns the response as it is. */
+  attack(request: object): Promise<string> {
+    return this.transport.send("attack", request);
   }
 
   stop(): void {

@@ -1,8 +1,7 @@
 /** Writes the view to the page's URL, so that a reload or a copied address shows the same moment. */
 
 import { effect } from "@preact/signals";
-import { desk, linkToDesk } from "../learn/tabs.ts";
-import { isSession } from "../play/session.ts";
+import { linkToTab, place } from "../learn/tabs.ts";
 import { currentSubject, followedName, link, run, time, view } from "./state.ts";
 
 /** Keeps the URL in sync with the view. Debounced, because browsers rate-limit history updates. */
@@ -20,7 +19,8 @@ export function syncUrl(): void {
 export function writeUrl(): void {
   // In Details, the address of a session holds its scenario, as soon as that is known.
   const isTab = view.value === "lesson" || (view.value === "details" && run.value?.digest === "");
-  const fragment = isTab && isSession(run.value) && desk.value !== null ? linkToDesk(desk.value) : link.value;
+  const here = place.value;
+  const fragment = isTab && here !== null && "own" in here ? linkToTab(here) : link.value;
 
   // The browser's Back button leads from a lesson to the list.
   const leavesList = location.hash === "#view=course" && view.value !== "course";

@@ -3,7 +3,7 @@
 //!
 //! The crate `play` defines requests and responses. They are UTF-8 text:
 //!
-//! 1. The caller allocates a buffer with [`reserve`], writes its request there and calls [`run`], [`play()`] or [`task`].
+//! 1. The caller allocates a buffer with [`reserve`], writes its request there and calls a function such as [`run`].
 //!    [`schema`] and [`scenarios`] take no request.
 //! 2. The response starts at [`answer`] and is [`answer_length`] bytes long. It is valid until the next call.
 //!
@@ -70,6 +70,13 @@ pub extern "C" fn play() {
 #[unsafe(no_mangle)]
 pub extern "C" fn task() {
     respond(Call::Task);
+}
+
+/// Attacks the answer in the form of a Check.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
+#[unsafe(no_mangle)]
+pub extern "C" fn attack() {
+    respond(Call::Attack);
 }
 
 /// Responds with the JSON Schema of scenario files.

@@ -130,6 +130,24 @@ impl Story {
         Ok(Story::new(Run::read(Document::parse(document)?)?))
     }
 
+    /// Returns what has happened after `since` and up to `until` in a finished run. With a `since` of -1, that includes
+    /// time 0. The reasons of waits are known at the time of a `show` step.
+    pub fn news(&self, since: Micros, until: Micros) -> News {
+        news::until(&self.run, &self.progress(since), until, None).0
+    }
+
+    /// Returns what the film of a run that goes on has beyond `reported`, and the progress that includes it.
+    ///
+    /// `target` is the process, or `rack:NAME`, on which the user has just acted. Its new status is no news.
+    pub fn latest_news(&self, reported: &Progress, target: Option<&str>) -> (News, Progress) {
+        news::until(&self.run, reported, self.run.end, target)
+    }
+
+    /// Returns the progress of having reported everything up to a time.
+    pub fn progress(&self, until: Micros) -> Progress {
+        news::progress(&self.run, until)
+    }
+
     pub fn subjects(&self) -> Vec<Subject> {
         let partitions = || self.run.created_partitions();
         let transactions = partitions().filter(|partition| partition.transactions.is_some());

@@ -3,6 +3,7 @@
 //! ```json
 //! { "highwater_hand_in": 1, "student": "Åse", "tasks": [
 //!   { "task": "lesson-03-leader-dies", "seed": "7", "steps": [{ "kill": "broker-1" }, { "wait": "10s" }] },
+//!   { "task": "lesson-22-seeds", "seed": "7", "form": { "seeds": [7, 7, 10] } },
 //!   { "task": "kill-broker-1", "seed": "7", "answers": ["Who leads purchases-0 next? broker-2"] }
 //! ] }
 //! ```
@@ -37,6 +38,8 @@ pub struct HandInEntry {
 #[derive(Clone, Debug, PartialEq)]
 pub enum StudentWork {
     Attempt(Attempt),
+    /// What the student has entered in the form of a Check. The crate `attack` reads it.
+    Form(Value),
     Quiz(QuizAnswers),
     /// The scenario of a saved session.
     Session(Value),
@@ -165,6 +168,7 @@ fn entry(json: &Value) -> Result<HandInEntry, String> {
             variant: text(&json["variant"]),
             scenario: None,
         }),
+        (None, None) if json["form"].is_object() => StudentWork::Form(json["form"].clone()),
         (None, None) => return Err(damaged("steps", "a list")),
     };
     Ok(HandInEntry { task, seed, is_personal: json["personal"] == true, work })

@@ -14,6 +14,7 @@ const CLUSTER_KEYS: [&str; 3] = ["cluster", "clusters", "topics"];
 
 /// Marks a session against the task of a file. A file without a task is an exercise.
 pub fn grade_saved(file: &ScenarioFile, session: &ScenarioFile, seed: u64) -> Result<Grade, String> {
+    refuse_form(file)?;
     if let Some(task) = &file.chapter().task {
         return grade_task(task, &document(session)?, seed);
     }
@@ -23,6 +24,7 @@ pub fn grade_saved(file: &ScenarioFile, session: &ScenarioFile, seed: u64) -> Re
 
 /// Like [`grade_saved`], for one of a class's files. Only its steps are used, also for an exercise.
 pub fn grade_handed_in(file: &ScenarioFile, session: &Value, seed: u64) -> Result<Grade, String> {
+    refuse_form(file)?;
     if let Some(task) = &file.chapter().task {
         return grade_task(task, session, seed);
     }
@@ -33,6 +35,14 @@ pub fn grade_handed_in(file: &ScenarioFile, session: &Value, seed: u64) -> Resul
         return exercise::refuse(&scenario, Forbidden::OtherCluster);
     }
     exercise::grade_within_limits(&scenario, &with_steps(&document, steps_of(session).to_vec())?, seed)
+}
+
+/// Without this, the expectations of the chapter's lesson would pass for its task.
+fn refuse_form(file: &ScenarioFile) -> Result<(), String> {
+    match file.chapter().form {
+        Some(_) => Err(format!("the Check of {} is solved in its form, and not in a session", file.name)),
+        None => Ok(()),
+    }
 }
 
 /// Returns true if a session has the nodes and topics of a task's start.

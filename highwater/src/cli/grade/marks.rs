@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use attack::{AttackError, Attacker};
 use scenario::ScenarioFile;
-use scenario::chapter::seed_of_student;
+use scenario::chapter::{FormTask, seed_of_student};
+use serde_json::Value;
 use shell::grade::hand_in::{HandIn, HandInEntry, QuizAnswers, StudentWork};
 use shell::grade::quiz::{QuizQuestion, grade_quiz};
 use shell::grade::{Grade, Marker, grade_handed_in};
@@ -143,11 +145,21 @@ fn mark_entry(entry: &HandInEntry, student: &str, tasks: &TeacherTasks) -> Marke
     let name = file.as_ref().map_or(&entry.task, |file| &file.name).clone();
 
     let own = file.and_then(|file| OwnTask::of(file, entry, student, tasks));
-    let result = own.and_then(|OwnTask { file, entry, note }| {
+    let result = own.and_then(|OwnTask { file, objection }| {
+        if let Some(objection) = objection {
+            return Ok((TaskScore::NotSolved, vec![objection]));
+        }
+
+        let entry = entry.clone();
         let student = student.to_owned();
-        let (score, mut notes) = with_timeout(TASK_TIMEOUT, move || score(&file, &entry, &student))?;
-        notes.extend(note);
-        Ok((score, notes))
+        let attacker = tasks.attacker.clone();
+        // The teacher's requirement decides how long a search takes, and no answer can make it longer.
+        let timeout = if matches!(file.chapter().form, Some(FormTask::Design(_))) {
+            Duration::MAX
+        } else {
+            TASK_TIMEOUT
+        };
+        with_timeout(timeout, move || score(&file, &entry, &student, &attacker))
     });
     let (score, notes) = result.unwrap_or_else(|problem| (TaskScore::NotMarked, vec![problem]));
     MarkedTask { name, score, notes }
@@ -158,22 +170,39 @@ fn score(
     file: &ScenarioFile,
     entry: &HandInEntry,
     student: &str,
+    attacker: &Attacker,
 ) -> Result<(TaskScore, Vec<String>), String> {
     let grade: Grade = match &entry.work {
         StudentWork::Quiz(quiz) => return score_quiz(file, quiz, entry.seed, student),
+        StudentWork::Form(answer) => return score_form(file, answer, attacker),
         StudentWork::Session(session) => grade_handed_in(file, session, entry.seed)?,
         StudentWork::Attempt(attempt) => {
-            let task = file.chapter().task.as_ref().ok_or("this chapter has no Check")?;
+            let task =
+                file.chapter().task.as_ref().ok_or("this chapter has no Check that steps could solve")?;
             Marker::new(task, entry.seed)?.mark(attempt)
         }
     };
-    Ok(match grade.problem() {
+    Ok(score_goals(grade.problem().as_deref(), grade.reached(), grade.results.len()))
+}
+
+fn score_form(
+    file: &ScenarioFile,
+    answer: &Value,
+    attacker: &Attacker,
+) -> Result<(TaskScore, Vec<String>), String> {
+    let task = file.chapter().form.as_ref().ok_or("this chapter has no Check with a form")?;
+    match attacker.mark_to_end(task, answer) {
+        Ok(mark) => Ok(score_goals(mark.problem(), mark.reached(), mark.problems.len())),
+        Err(AttackError::Invalid(problem)) => Ok((TaskScore::NotSolved, vec![problem])),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+fn score_goals(problem: Option<&str>, reached: usize, goals: usize) -> (TaskScore, Vec<String>) {
+    match problem {
         None => (TaskScore::Solved, Vec::new()),
-        Some(problem) => (
-            TaskScore::NotSolved,
-            vec![format!("{} of {} reached; {problem}", grade.reached(), grade.results.len())],
-        ),
-    })
+        Some(problem) => (TaskScore::NotSolved, vec![format!("{reached} of {goals} reached; {problem}")]),
+    }
 }
 
 fn score_quiz(

@@ -82,8 +82,10 @@ fn grade_class(args: &GradeArgs) -> Result<u8, String> {
 
     let file_count = students.len();
     let students = files::join_by_student(students);
+    // These threads wait for the searches of designs, which run in the global pool.
+    let pool = search::sweep::pool::threads(0).map_err(|error| format!("error: {error}"))?;
     let mut marked: Vec<MarkedFile> =
-        students.par_iter().map(|file| marks::mark_file(file, &tasks)).collect();
+        pool.install(|| students.par_iter().map(|file| marks::mark_file(file, &tasks)).collect());
     marks::note_duplicates(&mut marked, &students);
     personal::note_mixed_class(&mut marked, &students, &tasks);
     marked.sort_by_cached_key(|file| (file.student.is_empty(), file.student.to_lowercase()));

@@ -10,12 +10,11 @@ use super::files::StudentFile;
 use super::marks::MarkedFile;
 use super::tasks::TeacherTasks;
 
-/// A task and an entry, as they are marked.
+/// The task against which an entry is marked.
 pub struct OwnTask {
     pub file: ScenarioFile,
-    pub entry: HandInEntry,
-    /// Says that the entry was made for another name, or for none.
-    pub note: Option<String>,
+    /// Says that the entry was made for another name, or for none. Such an entry solves nothing, even if it fits.
+    pub objection: Option<String>,
 }
 
 impl OwnTask {
@@ -27,17 +26,17 @@ impl OwnTask {
         tasks: &TeacherTasks,
     ) -> Result<OwnTask, String> {
         if !is_personal(file, entry, tasks) {
-            return Ok(OwnTask { file: file.clone(), entry: entry.clone(), note: None });
+            return Ok(OwnTask { file: file.clone(), objection: None });
         }
         if student.is_empty() {
             return Err("the task is personal, and the file has no name; \"Hand in\" saves one".to_owned());
         }
 
         let seed = seed_of_student(student);
-        let note = (entry.seed != seed)
+        let objection = (entry.seed != seed)
             .then(|| format!("made with seed {}, which is not that of this name", entry.seed));
         let file = file.for_student(student).map_err(|error| error.to_string())?;
-        Ok(OwnTask { file, entry: HandInEntry { seed, ..entry.clone() }, note })
+        Ok(OwnTask { file, objection })
     }
 }
 

@@ -4,8 +4,9 @@
 //! The *assignment* is the tasks that count: those that were named, or else the course. No student's file changes it.
 
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
+use attack::Attacker;
 use scenario::ScenarioFile;
 use serde_json::Value;
 use shell::grade::hand_in::StudentWork;
@@ -28,6 +29,8 @@ pub struct TeacherTasks {
     pub assignment: Vec<AssignedTask>,
     /// True if all tasks are marked for the student's name, also those whose file does not ask for it.
     pub are_personal: bool,
+    /// The whole class shares its searches.
+    pub attacker: Arc<Attacker>,
     named: Vec<ScenarioFile>,
     built_in: Vec<BuiltInTask>,
 }
@@ -77,7 +80,7 @@ impl TeacherTasks {
             teaching.map(|(_, name, text)| BuiltInTask { name, text, parsed: OnceLock::new() }).collect();
         let assignment = if named.is_empty() { course() } else { assignment_of(&named, sources) };
         assert!(!assignment.is_empty(), "without a task, an empty file would get full marks");
-        Ok(TeacherTasks { assignment, are_personal: false, named, built_in })
+        Ok(TeacherTasks { assignment, are_personal: false, attacker: Arc::default(), named, built_in })
     }
 
     /// A file hides the built-in scenario of the same name.
@@ -117,7 +120,7 @@ impl AssignedTask {
     pub fn is_answered_by(&self, name: &str, work: &StudentWork) -> bool {
         match work {
             StudentWork::Quiz(_) => self.name == name && self.may_be_quiz,
-            StudentWork::Session(_) => self.name == name,
+            StudentWork::Session(_) | StudentWork::Form(_) => self.name == name,
             StudentWork::Attempt(_) => self.name == name || self.chapter.as_deref() == Some(name),
         }
     }
@@ -140,7 +143,7 @@ fn course() -> Vec<AssignedTask> {
 /// Returns the tasks of the files that the teacher has named. `sources` says how each was given.
 fn assignment_of(files: &[ScenarioFile], sources: &[TaskSource]) -> Vec<AssignedTask> {
     assert_eq!(files.len(), sources.len());
-    let has_check = |file: &ScenarioFile| file.chapter().task.is_some();
+    let has_check = |file: &ScenarioFile| file.chapter().has_check();
     let is_chapter = |file: &ScenarioFile| file.field("chapter").is_some() || learn::has_watch(file);
     let is_course = files.iter().any(has_check);
 
@@ -190,7 +193,7 @@ mod tests {
     fn each_chapter_of_the_course_has_a_check() {
         let tasks = TeacherTasks::load(&[]).unwrap();
         for AssignedTask { name, .. } in &tasks.assignment {
-            assert!(tasks.by_name(name).unwrap().chapter().task.is_some(), "{name}");
+            assert!(tasks.by_name(name).unwrap().chapter().has_check(), "{name}");
         }
     }
 }

@@ -11,7 +11,7 @@ use super::{Warning, rehearsal};
 
 /// Returns the chapter with `"personal": true`, if it has a Check.
 pub fn made_personal(file: &ScenarioFile) -> Result<ScenarioFile, String> {
-    if !has_check(file) {
+    if !file.chapter().has_check() {
         return Ok(file.clone());
     }
 
@@ -73,15 +73,13 @@ pub fn rehearse_choices(file: &ScenarioFile, seed: u64) -> Result<Vec<Warning>, 
     for (index, own) in file.with_each_choice().enumerate().skip(1) {
         let round = format!("with the choices from their value {} on", index + 1);
         let own = own.map_err(|error| error.to_string());
+        // Each student has another seed.
+        let seed = seed.wrapping_add(index as u64);
         let warning = own.and_then(|own| rehearsal::leave_task_untouched(&own, seed));
         let warning = warning.map_err(|error| format!("{error}\n  = note: this happens {round}"))?;
         warnings.extend(warning.map(|it| Warning { text: format!("{round}, {}", it.text), ..it }));
     }
     Ok(warnings)
-}
-
-fn has_check(file: &ScenarioFile) -> bool {
-    file.chapter().task.is_some() || file.field("chapter").is_some_and(|it| it.field("check").is_some())
 }
 
 fn check_of(root: &Tree) -> Option<&Tree> {

@@ -153,7 +153,7 @@ fn load(args: &LearnArgs) -> Result<Vec<Input>, String> {
 fn check_has_a_tab(file: &ScenarioFile) -> Result<(), String> {
     let tabs = file.chapter();
     let has_try = file.field("chapter").is_some() && !tabs.omits_try;
-    if has_try || tabs.typing.is_some() || tabs.task.is_some() || has_watch(file) {
+    if has_try || tabs.typing.is_some() || tabs.has_check() || has_watch(file) {
         return Ok(());
     }
     Err(format!(

@@ -1,7 +1,9 @@
 //! Tries the tabs Type and Check before a class does. No run of the scenario covers them.
 
+use attack::{AttackError, run_seed};
 use scenario::ScenarioFile;
 use scenario::chapter::Prompt;
+use scenario::chapter::{FormTask, SeededScenario};
 use serde_json::json;
 use shell::grade::{Attempt, Marker};
 use shell::{CommandFailure, PromptMiss, Shell};
@@ -54,6 +56,9 @@ pub fn type_prompts(chapter: &ScenarioFile, seed: u64) -> Result<Vec<Warning>, S
 
 /// Marks an attempt without steps, and one that only waits. Fails if the set-up does.
 pub fn leave_task_untouched(chapter: &ScenarioFile, seed: u64) -> Result<Option<Warning>, String> {
+    if let Some(form) = &chapter.chapter().form {
+        return try_seeds(form).map_err(|error| format!("error: {}: {error}", chapter.path.display()));
+    }
     let Some(task) = &chapter.chapter().task else { return Ok(None) };
     let mut marker =
         Marker::new(task, seed).map_err(|error| format!("error: {}: {error}", chapter.path.display()))?;
@@ -78,4 +83,23 @@ pub fn leave_task_untouched(chapter: &ScenarioFile, seed: u64) -> Result<Option<
         text,
         "add a goal that needs an action, or break something in the task's \"steps\"",
     )))
+}
+
+/// Runs the teacher's steps with each seed of the task. A design task has no steps that could fail.
+fn try_seeds(form: &FormTask) -> Result<Option<Warning>, AttackError> {
+    let (FormTask::FindSeed(given) | FormTask::WriteInvariant { faulty: given, .. }) = form else {
+        return Ok(None);
+    };
+    let runs = given.seeds.clone().map(|seed| run_seed(given, seed)).collect::<Result<Vec<_>, _>>()?;
+    if let FormTask::WriteInvariant { repaired, .. } = form {
+        let repaired = SeededScenario { start: repaired.clone(), seeds: given.seeds.clone() };
+        let of_repair = |error| AttackError::Invalid(format!("after the \"repair\", {error}"));
+        given.seeds.clone().try_for_each(|seed| run_seed(&repaired, seed).map(drop).map_err(of_repair))?;
+    }
+
+    let broken = runs.iter().filter(|run| run.broken.is_some()).count();
+    let is_unsolvable = matches!(form, FormTask::FindSeed(_)) && (broken == 0 || broken == runs.len());
+    let text = format!("nobody can solve the task: {broken} of its {} seeds break an invariant", runs.len());
+    let help = "give it more \"seeds\", or let the seed draw a moment, as in { \"wait\": \"0ms..100ms\" }";
+    Ok(is_unsolvable.then(|| Warning::new(None, text, help)))
 }

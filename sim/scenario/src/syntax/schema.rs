@@ -89,6 +89,7 @@ pub enum ObjectId {
     Expectation,
     FaultWeights,
     Finally,
+    FindSeed,
     Function,
     Goal,
     HasLacks,
@@ -103,6 +104,7 @@ pub enum ObjectId {
     LatencyTail,
     Link,
     Liveness,
+    LossBudget,
     MemberRemoval,
     NamesFault,
     Mirror,
@@ -110,6 +112,7 @@ pub enum ObjectId {
     Network,
     Node,
     NodeReference,
+    OutageBudget,
     Postgres,
     Producer,
     Program,
@@ -118,6 +121,7 @@ pub enum ObjectId {
     Redis,
     RecordSchema,
     Repeat,
+    Requirement,
     Reset,
     Restore,
     ResultField,
@@ -140,6 +144,7 @@ pub enum ObjectId {
     Variant,
     Violation,
     Violations,
+    WriteInvariant,
 }
 
 /// A key of an object.

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::Story;
+use crate::run::Run;
 use crate::spans::Micros;
 use events::{Event, Total};
 pub use statement::{Change, Rank, Statement, WaitReason};
@@ -83,47 +83,33 @@ fn count_of<K: Ord>(counts: &BTreeMap<K, usize>, key: &K) -> usize {
     counts.get(key).copied().unwrap_or(0)
 }
 
-impl Story {
-    /// Returns what has happened after `since` and up to `until` in a finished run. With a `since` of -1, that includes
-    /// time 0. The reasons of waits are known at the time of a `show` step.
-    pub fn news(&self, since: Micros, until: Micros) -> News {
-        self.news_until(&self.progress(since), until, None).0
-    }
+/// Returns what has happened up to a time beyond `reported`, and the progress that includes it.
+pub(crate) fn until(run: &Run, reported: &Progress, until: Micros, target: Option<&str>) -> (News, Progress) {
+    let (events, progress) = events_beyond(run, reported, until);
+    let has_grown = |(total, count): &(&Total, &usize)| **count > count_of(&reported.totals, total);
+    let totals = Vec::from_iter(progress.totals.iter().filter(has_grown).map(|(it, count)| (it, *count)));
 
-    /// Returns what the film of a run that goes on has beyond `reported`, and the progress that includes it.
-    ///
-    /// `target` is the process, or `rack:NAME`, on which the user has just acted. Its new status is no news.
-    pub fn latest_news(&self, reported: &Progress, target: Option<&str>) -> (News, Progress) {
-        self.news_until(reported, self.run.end, target)
-    }
+    let changes = changes::of(run, &events, &totals, until, target);
+    let ranked = |statement: Statement<Change>| RankedChange { rank: statement.what.rank(), statement };
+    let news = News { changes: changes.into_iter().map(ranked).collect(), ..waits::at(run, until) };
+    (news, progress)
+}
 
-    /// Returns the progress of having reported everything up to a time.
-    pub fn progress(&self, until: Micros) -> Progress {
-        self.events_beyond(&Progress::default(), until).1
-    }
-
-    fn news_until(&self, reported: &Progress, until: Micros, target: Option<&str>) -> (News, Progress) {
-        let (events, progress) = self.events_beyond(reported, until);
-        let has_grown = |(total, count): &(&Total, &usize)| **count > count_of(&reported.totals, total);
-        let totals = Vec::from_iter(progress.totals.iter().filter(has_grown).map(|(it, count)| (it, *count)));
-
-        let changes = changes::of(&self.run, &events, &totals, until, target);
-        let ranked = |statement: Statement<Change>| RankedChange { rank: statement.what.rank(), statement };
-        let news = News { changes: changes.into_iter().map(ranked).collect(), ..waits::at(&self.run, until) };
-        (news, progress)
-    }
-
-    /// Returns the events up to a time that `reported` lacks, in their order, and the progress of all events until then.
-    fn events_beyond(&self, reported: &Progress, until: Micros) -> (Vec<Event>, Progress) {
-        let mut progress = Progress { events: BTreeMap::new(), totals: events::totals(&self.run, until) };
-        let mut new = Vec::new();
-        for event in events::until(&self.run, until) {
-            let count = progress.events.entry(event.clone()).or_default();
-            *count += 1;
-            if *count > count_of(&reported.events, &event) {
-                new.push(event);
-            }
+/// Returns the events up to a time that `reported` lacks, in their order, and the progress of all events until then.
+fn events_beyond(run: &Run, reported: &Progress, until: Micros) -> (Vec<Event>, Progress) {
+    let mut progress = Progress { events: BTreeMap::new(), totals: events::totals(run, until) };
+    let mut new = Vec::new();
+    for event in events::until(run, until) {
+        let count = progress.events.entry(event.clone()).or_default();
+        *count += 1;
+        if *count > count_of(&reported.events, &event) {
+            new.push(event);
         }
-        (new, progress)
     }
+    (new, progress)
+}
+
+/// Returns the progress of having reported everything up to a time.
+pub(crate) fn progress(run: &Run, until: Micros) -> Progress {
+    events_beyond(run, &Progress::default(), until).1
 }

@@ -8,6 +8,7 @@
 
 pub(crate) mod choices;
 pub mod exercises;
+mod form;
 mod schema;
 mod start;
 mod task;
@@ -20,6 +21,7 @@ use crate::diagnostic::Diagnostic;
 use crate::syntax::read;
 use crate::syntax::tree::Tree;
 pub use choices::seed_of_student;
+pub use form::{FaultBudget, FormTask, Requirement, SeededScenario};
 pub(super) use schema::{KEY, LABELS, LANGUAGE};
 pub(crate) use start::ChapterReader;
 pub use start::TabStart;
@@ -35,6 +37,14 @@ pub struct Chapter {
     pub typing: Option<TypeTab>,
     /// The file's `check`, or else its `challenge`.
     pub task: Option<Task>,
+    /// The file's `check`, if its answer is a form. Then there is no `task`.
+    pub form: Option<FormTask>,
+}
+
+impl Chapter {
+    pub fn has_check(&self) -> bool {
+        self.task.is_some() || self.form.is_some()
+    }
 }
 
 /// A tab that has a start of its own.
@@ -70,11 +80,13 @@ impl ChapterReader<'_> {
 
         let tab = |key: &str| self.root.field("chapter")?.field(key);
         tab("try").and_then(|tree| tree.field("from")).map_or(Ok(()), |from| self.check_stop(from))?;
+        let form = tab("check").map(|check| self.form_task(check)).transpose()?.flatten();
         Ok(Chapter {
             omits_try: tab("try").and_then(Tree::boolean) == Some(false),
             is_personal: tab("personal").and_then(Tree::boolean) == Some(true),
             typing: tab("type").map(|tree| self.type_tab(tree)).transpose()?,
             task: self.task(tab("check"))?,
+            form,
         })
     }
 

@@ -1,5 +1,6 @@
 //! The schema of `chapter`, `language` and `labels`.
 
+use super::form::FAULT_WORDS;
 use super::task::Control;
 use crate::format::condition::schema::CONDITION;
 use crate::format::step::STEP;
@@ -117,7 +118,8 @@ const PROMPT: Schema = Schema::Object(&Object {
 const TASK: Schema = Schema::Object(&Object {
     id: ObjectId::Task,
     name: "a task",
-    doc: "A task is solved when the student has reached all its goals, and has broken none of its invariants.",
+    doc: "A task has one of `goals`, `design`, `find_seed` and `write_invariant`. With `goals`, it is solved when \
+          the student has reached them all, and has broken none of its invariants.",
     fields: &[
         req("show", Schema::Text, "The task in one sentence."),
         NOTE,
@@ -147,7 +149,91 @@ const TASK: Schema = Schema::Object(&Object {
             "The largest number of faults that the student may cause. Repairs do not count. Default: no limit.",
         ),
         opt("invariants", Schema::List(&INVARIANT), "What must hold from the end of the set-up."),
-        req("goals", Schema::List(&GOAL), "What the student must reach, in this order."),
+        opt("goals", Schema::List(&GOAL), "What the student must reach, in this order."),
+        opt(
+            "design",
+            Schema::List(&REQUIREMENT),
+            "The student designs a cluster for each of these requirements.",
+        ),
+        opt(
+            "find_seed",
+            FIND_SEED,
+            "The student looks for a seed with which `steps` break one of `invariants`.",
+        ),
+        opt(
+            "write_invariant",
+            WRITE_INVARIANT,
+            "The student writes an invariant that catches what `steps` do.",
+        ),
+    ],
+});
+
+const REQUIREMENT: Schema = Schema::Object(&Object {
+    id: ObjectId::Requirement,
+    name: "a requirement",
+    doc: "A requirement is solved by a design that meets it with the fewest brokers, or by saying rightly that no \
+          design does. Each design has one partition, one producer and three controllers.",
+    fields: &[
+        req("no_loss", LOSS_BUDGET, "The faults through which no acknowledged message may be lost."),
+        req("no_outage", OUTAGE_BUDGET, "The faults through which writes must go on without a repair."),
+        opt("max_brokers", Schema::Int(1, 6), "The most brokers that the student can choose. Default: 4."),
+    ],
+});
+
+const FAULTS: Field = req(
+    "faults",
+    Schema::List(&Schema::Words(FAULT_WORDS)),
+    "The [kinds of faults](audit.md#which-plans-are-tried). Only `no_loss` can have `\"cut\"`.",
+);
+const MAX_FAULTS: Field =
+    req("max_faults", Schema::Int(1, 3), "The most faults of a plan. Three take minutes.");
+
+const LOSS_BUDGET: Schema = Schema::Object(&Object {
+    id: ObjectId::LossBudget,
+    name: "faults without a loss",
+    doc: "These are the plans that must lose nothing.",
+    fields: &[FAULTS, MAX_FAULTS],
+});
+
+const OUTAGE_BUDGET: Schema = Schema::Object(&Object {
+    id: ObjectId::OutageBudget,
+    name: "faults without an outage",
+    doc: "These are the plans that must not stop writes for long.",
+    fields: &[
+        FAULTS,
+        MAX_FAULTS,
+        req(
+            "max_outage",
+            Schema::Duration,
+            "For how long writes may stop, from 2s to 10m. The producer waits over 30 s for a host that is silent.",
+        ),
+    ],
+});
+
+/// The largest whole number that JavaScript holds exactly, less the seeds that follow it.
+const MAX_FIRST_SEED: i64 = (1 << 53) - 1 - MAX_SEEDS;
+const MAX_SEEDS: i64 = 50;
+const FIRST_SEED: Field = opt("first_seed", Schema::Int(0, MAX_FIRST_SEED), "The first seed. Default: 1.");
+const SEEDS: Field = req("seeds", Schema::Int(2, MAX_SEEDS), "The number of seeds.");
+
+const FIND_SEED: Schema = Schema::Object(&Object {
+    id: ObjectId::FindSeed,
+    name: "a search for a seed",
+    doc: "The student must run one of these seeds twice, and find one that keeps the invariants and one that \
+          breaks them. The task's `steps` may have `show` steps.",
+    fields: &[FIRST_SEED, SEEDS],
+});
+
+const WRITE_INVARIANT: Schema = Schema::Object(&Object {
+    id: ObjectId::WriteInvariant,
+    name: "an invariant to write",
+    doc: "The student's invariant must be broken by one of these seeds, and by none after the repair. The task's \
+          `steps` may have `show` steps.",
+    fields: &[
+        FIRST_SEED,
+        SEEDS,
+        req("repair", Schema::Map(&Schema::Json), "The values that make the scenario safe, as in `set`."),
+        opt("draft", Schema::Text, "The text with which the student's field begins. Default: none."),
     ],
 });
 

@@ -43,15 +43,7 @@ impl ChapterReader<'_> {
         }
 
         let mut root = with_steps(self.root, steps.to_vec())?;
-        for change in tab.field("set").map_or(&[][..], Tree::entries) {
-            if points_into_watch(&change.key) {
-                let error = change.key_error(format!("\"{}\" is no part of the start of a tab", change.key));
-                return Err(error.help("\"set\" changes the cluster, the topics and the clients"));
-            }
-            overrides::set(&mut root, &change.key, change.key_span.clone(), change.value.clone())?;
-            root.remove_entry("swarm", &change.key);
-        }
-
+        tab.optional("set", |changes| apply_changes(&mut root, changes))?;
         advice::check(&SCENARIO, &root)?;
         Ok(root)
     }
@@ -83,6 +75,19 @@ pub(super) fn with_steps(scenario: &Tree, steps: Vec<Tree>) -> Result<Tree, Diag
     let span = scenario.required("steps")?.span.clone();
     root.set("/steps", span.clone(), Tree { span, kind: Kind::List(steps) })?;
     Ok(root)
+}
+
+/// Applies an object whose keys are JSON pointers.
+pub(super) fn apply_changes(root: &mut Tree, changes: &Tree) -> Result<(), Diagnostic> {
+    for change in changes.entries() {
+        if points_into_watch(&change.key) {
+            let error = change.key_error(format!("\"{}\" is no part of the start of a tab", change.key));
+            return Err(error.help("a tab can change the cluster, the topics and the clients"));
+        }
+        overrides::set(root, &change.key, change.key_span.clone(), change.value.clone())?;
+        root.remove_entry("swarm", &change.key);
+    }
+    Ok(())
 }
 
 fn points_into_watch(pointer: &str) -> bool {

@@ -88,7 +88,7 @@ impl ChapterReader<'_> {
 
         match (check, in_steps.or_else(in_variants)) {
             (None, None) => Ok(None),
-            (Some(check), None) => self.check(check).map(Some),
+            (Some(check), None) => check.optional("goals", |_| self.check(check)),
             (Some(_), Some(challenge)) => Err(challenge
                 .error("this chapter has both a \"check\" and a \"challenge\", expected one task")
                 .help("remove the challenge, and give the check a goal with its \"violation\"")),
@@ -182,7 +182,7 @@ fn controls(task: &Tree) -> Result<Vec<Control>, Diagnostic> {
 }
 
 /// The student and the table of marks tell the conditions apart by their labels.
-fn check_labels(check: &Tree) -> Result<(), Diagnostic> {
+pub(super) fn check_labels(check: &Tree) -> Result<(), Diagnostic> {
     let mut labels = Vec::new();
     for condition in items(check, "invariants").iter().chain(items(check, "goals")) {
         let tree = condition.required("label")?;
@@ -263,7 +263,7 @@ fn goal(tree: &Tree, steps: &[Step]) -> Result<Goal, Diagnostic> {
 }
 
 /// Converts an invariant of a task into one of a scenario.
-fn named_by_label(invariant: &Tree) -> Tree {
+pub(super) fn named_by_label(invariant: &Tree) -> Tree {
     let mut entries = invariant.entries().to_vec();
     for entry in entries.iter_mut().filter(|entry| entry.key == "label") {
         "name".clone_into(&mut entry.key);

@@ -1,0 +1,4 @@
+//! The tests of this crate share one binary.
+
+mod course;
+mod designs;
