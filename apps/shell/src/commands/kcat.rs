@@ -1,4 +1,6 @@
 //! Starts `kcat` (formerly `kafkacat`), which is implemented beside Kafka's tools.
+//!
+//! Like the real one, it chooses a key's partition with CRC-32, so a key can go elsewhere than with Kafka's tools.
 
 use client::command::kcat::{ArgumentError, Arguments, NAME};
 

@@ -1,4 +1,8 @@
 //! Servers that run directly on the lab host: `kafka-server-start`, `kafka-server-stop` and `kafka-storage`.
+//!
+//! The first start creates the cluster, with that broker and a controller that copies its settings. A cluster cannot
+//! gain nodes later, so it has room for the ids 0 to 4, for the two after the first broker's, and for those in the
+//! properties files beside the first broker's.
 
 use std::sync::Arc;
 

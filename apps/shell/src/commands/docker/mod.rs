@@ -1,6 +1,11 @@
 //! Emulates `docker` and `docker compose`, with the lab's nodes as containers.
 //!
 //! [`SUBCOMMANDS`] lists everything that is implemented, with its options. All else is refused.
+//!
+//! Some things differ from Docker. `compose up` always detaches, and `logs -f` does not wait for more. Many sheets
+//! presume a running cluster, so a command such as `docker stop kafka2` starts one that has not started yet. Containers
+//! see the files of the lab host, and only mounts and log directories are their own. A tool in a container that is no
+//! node runs on the lab host.
 
 mod control;
 mod exec;
