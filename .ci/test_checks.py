@@ -20,7 +20,7 @@ EXEMPT = {
     "tests/interop/bench": "prints the figures of docs/performance.md, which need an idle machine",
     "tests/interop/certificates": "asks only Apache Kafka, so its answers change only with that release",
     "tests/interop/kafka-bugs": "runs only Apache Kafka, so its results change only with that release",
-    "tests/judge_of_plans/plans-and-chaos": "measures a table of docs/mutants.md",
+    "tests/judge_of_plans/plans-and-chaos": "measures a table of docs/reference/mutants.md",
 }
 
 

@@ -1,7 +1,7 @@
 //! Node mutants: historical Kafka bugs and plausible programming mistakes, each behind a switch at the point
 //! in the code where it would occur.
 //!
-//! Mutants prove that the checkers fire: random exploration finds them, and `docs/mutants.md` lists the
+//! Mutants prove that the checkers fire: random exploration finds them, and `docs/reference/mutants.md` lists the
 //! checker for each. The enabled set is in [`NodeConfig::mutants`](crate::config::NodeConfig::mutants) and is
 //! copied into the settings of the components that need it. Builds without the `mutants` feature contain none
 //! of this code.

@@ -54,7 +54,7 @@ pub enum Verdict {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Violation {
-    /// The name of the checker, such as `lost-write`. `docs/checkers.md` lists them.
+    /// The name of the checker, such as `lost-write`. `docs/reference/checkers.md` lists them.
     pub name: String,
     /// The affected partition or client, or the quorum. If `name` is `invariant`, the name of your broken invariant.
     pub subject: String,

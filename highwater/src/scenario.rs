@@ -123,7 +123,7 @@ impl Scenario {
         self
     }
 
-    /// Enables a known bug from `docs/mutants.md`, like `--mutant`. This shows whether a scenario would detect it.
+    /// Enables a known bug from `docs/reference/mutants.md`, like `--mutant`. This shows whether a scenario would detect it.
     #[must_use]
     pub fn mutant(mut self, name: &str) -> Scenario {
         self.mutants.push(name.to_owned());

@@ -197,7 +197,7 @@ fn the_contents_list_every_page_once() {
 #[test]
 fn the_format_reference_is_up_to_date() {
     assert!(
-        read("docs/format.md") == scenario::reference::markdown(),
+        read("docs/reference/format.md") == scenario::reference::markdown(),
         "the tables of the scenario format have changed: run tools/generate"
     );
 }

@@ -5,14 +5,14 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { groupLabs, LAB_GROUPS, menuLabel } from "../src/view/lab-groups.ts";
 
-test("the menu has the groups and the order of docs/labs.md", () => {
-  const [labs] = readFileSync("../docs/labs.md", "utf8").split("\n## Incidents\n");
+test("the menu has the groups and the order of docs/reference/labs.md", () => {
+  const [labs] = readFileSync("../docs/reference/labs.md", "utf8").split("\n## Incidents\n");
   const sections = labs.split(/^## /m).slice(1);
   const documented = sections.map((section) => ({
     heading: section.split("\n")[0],
     labs: [...section.matchAll(/^\| `(.+?)` /gm)].map((found) => found[1]),
   }));
-  assert.deepEqual(LAB_GROUPS, documented, "Change LAB_GROUPS in src/view/lab-groups.ts to match docs/labs.md.");
+  assert.deepEqual(LAB_GROUPS, documented, "Change LAB_GROUPS in src/view/lab-groups.ts to match docs/reference/labs.md.");
 });
 
 test("empty groups are left out, and scenarios of no group come last", () => {

@@ -75,7 +75,7 @@ const targets = (page: Page, selector: string) =>
 test("every chapter loads whole and fits a phone, and every link and anchor in it exists", async () => {
   const page = await visit(`${base}manual.html`, PHONE);
   const chapters = await targets(page, '.chapter a:not([href*="source/"], [href*="#"])[href]');
-  assert.ok(chapters.includes(`${base}labs.html`));
+  assert.ok(chapters.includes(`${base}reference/labs.html`));
   const links = new Set<string>();
   for (const chapter of chapters) {
     await page.goto(chapter);
@@ -140,10 +140,8 @@ test("the simulator links back to the manual", async () => {
   await assertFits(page);
 });
 
-test("browser.html leads to the list of labs, where each has a link that runs it", async () => {
-  const page = await visit(`${base}browser.html`);
-  await page.waitForURL(`${base}labs.html`);
-  const links = await targets(page, 'main td a[href*="#lab="]');
+test("each lab in the list has a link that runs it", async () => {
+  const page = await visit(`${base}reference/labs.html`);
   const names = links.map((link) => link.split("#lab=")[1]);
   assert.deepEqual(names.map((name) => `${name}.json`).sort(), readdirSync("../scenarios/labs").sort());
   for (const [at, link] of links.entries()) {

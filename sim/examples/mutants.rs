@@ -1,4 +1,4 @@
-//! Searches for each mutant by undirected exploration, and writes the results to `docs/mutants.md`.
+//! Searches for each mutant by undirected exploration, and writes the results to `docs/reference/mutants.md`.
 //!
 //! `cargo run --release -p highwater-sim --example mutants -- [--budget SECONDS] [--jobs N] [--write] [--silence SEEDS]
 //! [NAME …]`
@@ -62,12 +62,12 @@ fn main() -> ExitCode {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
             .parent()
             .expect("the crate directory is inside the workspace");
-        let page = root.join("docs/mutants.md");
-        let previous = std::fs::read_to_string(&page).expect("docs/mutants.md can be read");
+        let page = root.join("docs/reference/mutants.md");
+        let previous = std::fs::read_to_string(&page).expect("docs/reference/mutants.md can be read");
 
         // Only the text above the first section is generated.
         let sections = previous.find("\n## ").map_or("", |start| &previous[start..]);
-        std::fs::write(&page, hunt::document(&found) + sections).expect("docs/mutants.md can be written");
+        std::fs::write(&page, hunt::document(&found) + sections).expect("docs/reference/mutants.md can be written");
     }
     println!("{} mutants, {missed} not caught", found.len());
     ExitCode::from(u8::from(missed > 0))

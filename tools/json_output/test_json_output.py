@@ -1,4 +1,4 @@
-"""Tests that docs/json.md is current, and that each kind of drift between a schema and the output is noticed."""
+"""Tests that docs/reference/json.md is current, and that each kind of drift between a schema and the output is noticed."""
 
 import subprocess
 import sys
@@ -15,7 +15,7 @@ BUSY = {"kind": "busy", "message": "too many requests"}
 
 def test_the_page_is_current() -> None:
     page = subprocess.check_output([sys.executable, Path(__file__).with_name("render-keys")], text=True)
-    assert page == (ROOT / "docs/json.md").read_text("utf-8"), "edit docs/schemas, and run tools/generate"
+    assert page == (ROOT / "docs/reference/json.md").read_text("utf-8"), "edit docs/schemas, and run tools/generate"
 
 
 @pytest.mark.parametrize("file", FILES)

@@ -19,12 +19,12 @@ from repository import COURSE, PROJECT_PAGES, ROOT, SIMULATOR, children, downloa
 Item = dict[str, Any]
 
 INVITATION = (
-    f"**Try it without installing:** [take the lessons]({COURSE}), [run a lab](labs.md), "
+    f"**Try it without installing:** [take the lessons]({COURSE}), [run a lab](reference/labs.md), "
     f"or [break a cluster]({SIMULATOR}#lab=free-play)."
 )
 LABS_INVITATION = (
-    f"**Click a lab's name to run it in your browser.** In [free play]({SIMULATOR}#lab=free-play), you break three "
-    f"brokers yourself. If you are new to Kafka, begin with [the lessons]({COURSE})."
+    f"**Click a lab's name to run it in your browser.** In [free play](../{SIMULATOR}#lab=free-play), you break three "
+    f"brokers yourself. If you are new to Kafka, begin with [the lessons](../{COURSE})."
 )
 # Code is matched first, so that what looks like a link in it stays as it is.
 CODE_OR_LINK = re.compile(
@@ -50,7 +50,7 @@ def main() -> None:
 
     front_page = manual["docs/index.md"]
     front_page["content"] = add_after_introduction(front_page["content"], INVITATION)
-    labs_page = manual["docs/labs.md"]
+    labs_page = manual["docs/reference/labs.md"]
     labs_page["content"] = link_labs(add_after_introduction(labs_page["content"], LABS_INVITATION))
 
     items.append({"PartTitle": "Project"})
@@ -114,7 +114,7 @@ def link_labs(markdown: str) -> str:
     def replace(found: re.Match[str]) -> str:
         name = found[1]
         is_lab = f"scenarios/labs/{name}.json" in files()
-        cell = f"[`{name}`]({SIMULATOR}#lab={name})" if is_lab else f"`{name}`"
+        cell = f"[`{name}`](../{SIMULATOR}#lab={name})" if is_lab else f"`{name}`"
         return f'| <span id="{name}"></span>{cell} |'
 
     return re.sub(r"^\| `([\w-]+)` \|", replace, markdown, flags=re.MULTILINE)

@@ -35,7 +35,7 @@ def test_only_tracked_files_reach_the_site(link: str) -> None:
 
 
 def test_every_lab_and_no_incident_links_to_the_simulator() -> None:
-    page = link_labs((ROOT / "docs/labs.md").read_text("utf-8"))
+    page = link_labs((ROOT / "docs/reference/labs.md").read_text("utf-8"))
     labs = sorted(path.stem for path in (ROOT / "scenarios/labs").glob("*.json"))
 
     assert sorted(re.findall(r"#lab=([\w-]+)", page)) == labs

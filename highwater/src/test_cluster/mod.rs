@@ -175,7 +175,7 @@ impl TestCluster {
     }
 
     /// Runs a step of the scenario language, or an array of them. A step names a client by its `client.id`. Returns
-    /// the response of `POST /v1/steps`, which `docs/json.md` describes.
+    /// the response of `POST /v1/steps`, which `docs/reference/json.md` describes.
     ///
     /// # Errors
     ///

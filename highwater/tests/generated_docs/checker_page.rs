@@ -43,5 +43,5 @@ fn the_list_of_checkers_is_current() {
         assert!(body.contains(placeholder), "{TEMPLATE} lacks {placeholder}");
         body = body.replace(placeholder, &rows);
     }
-    assert_current("docs/checkers.md", "Checkers and allowed cases", TEMPLATE, &body);
+    assert_current("docs/reference/checkers.md", "Checkers and allowed cases", TEMPLATE, &body);
 }

@@ -10,7 +10,7 @@ const UPDATE: &str = "tools/generate";
 
 const LABS_OPENING: &str = "A lab is a built-in scenario that answers one question about Kafka. \
     `highwater run NAME` runs it, and explains what happens. `--variant` chooses one of its variants. \
-    `highwater scenarios NAME` prints its [file](../scenarios/labs), which you can copy and change.\n";
+    `highwater scenarios NAME` prints its [file](../../scenarios/labs), which you can copy and change.\n";
 
 const INCIDENTS_OPENING: &str = "An incident is a built-in scenario that replays a kind of failure from \
     production. You run it like a lab. Its variant `repaired` shows the remedy.\n";
@@ -141,5 +141,5 @@ fn the_list_of_labs_and_incidents_is_current() {
     body += &format!("\n## Incidents\n\n{INCIDENTS_OPENING}\n{SCENARIO_COLUMNS}");
     body.extend(scenario_names(incidents).iter().map(|name| scenario_row(incidents, name)));
 
-    assert_current("docs/labs.md", "Labs and incidents", "scenarios", &body);
+    assert_current("docs/reference/labs.md", "Labs and incidents", "scenarios", &body);
 }

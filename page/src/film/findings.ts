@@ -1,4 +1,4 @@
-/** The findings of a film, which are those of `run --json`. `docs/json.md` describes them. */
+/** The findings of a film, which are those of `run --json`. `docs/reference/json.md` describes them. */
 
 import type { Finding, Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";

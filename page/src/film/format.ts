@@ -183,7 +183,7 @@ export interface FilmViolation {
   readonly remedy?: TriedChange | null;
 }
 
-/** The part of a film's `results` that the page uses. `docs/json.md` describes it. */
+/** The part of a film's `results` that the page uses. `docs/reference/json.md` describes it. */
 export interface Results {
   readonly summary?: string;
   readonly invariants?: readonly Record<"name" | "kind" | "condition" | "outcome" | "summary", string>[];

@@ -1,4 +1,4 @@
-/** The requests to the control API, and its responses. docs/fixtures.md and docs/json.md describe them. */
+/** The requests to the control API, and its responses. docs/fixtures.md and docs/reference/json.md describe them. */
 
 import { request } from "../server.ts";
 

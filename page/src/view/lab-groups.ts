@@ -1,4 +1,4 @@
-/** The groups of the menu of labs. A test checks that they are those of docs/labs.md, in the same order. */
+/** The groups of the menu of labs. A test checks that they are those of docs/reference/labs.md, in the same order. */
 
 export const LAB_GROUPS: readonly { readonly heading: string; readonly labs: readonly string[] }[] = [
   {

@@ -196,7 +196,7 @@ pub fn unproven(mutant: Mutant) -> Option<&'static str> {
     UNPROVEN.iter().find(|(name, _)| *name == mutant.name()).map(|(_, reason)| *reason)
 }
 
-/// Renders `docs/mutants.md`.
+/// Renders `docs/reference/mutants.md`.
 pub fn document(results: &[HuntResult]) -> String {
     let mut text = String::from(HEAD);
     for result in results {

@@ -1,4 +1,4 @@
-"""The cluster as a test sees it. Each method sends a step of the scenario format (docs/format.md)."""
+"""The cluster as a test sees it. Each method sends a step of the scenario format (docs/reference/format.md)."""
 
 import itertools
 import os

@@ -205,7 +205,7 @@ pub fn help(first_word: &str) -> Option<String> {
         word => scenario::VERBS.iter().map(|verb| verb.word()).find(|verb| *verb == word)?,
     };
     Some(format!(
-        "a scenario can do this: `save lab.json`, add a step \"{verb}\" to that file (docs/format.md), and `highwater run` it"
+        "a scenario can do this: `save lab.json`, add a step \"{verb}\" to that file (docs/reference/format.md), and `highwater run` it"
     ))
 }
 

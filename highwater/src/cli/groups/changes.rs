@@ -26,7 +26,7 @@ pub struct Edits {
     /// pointer changes only that place. A change that can have no effect is an error.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
-    /// Enable a known bug (see docs/mutants.md); may be repeated
+    /// Enable a known bug (see docs/reference/mutants.md); may be repeated
     #[arg(long = "mutant", value_name = "NAME")]
     pub mutants: Vec<String>,
 }

@@ -36,7 +36,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 const ADVICE: &[(&str, &str)] = &[
     ("diff what-if whatif", COMPARISONS),
     ("faults fault chaos nemesis inject steps", FAULTS),
-    ("invariants checkers", "docs/checkers.md lists the built-in invariants, and docs/invariants.md shows how to add your own"),
+    ("invariants checkers", "docs/reference/checkers.md lists the built-in invariants, and docs/invariants.md shows how to add your own"),
     ("explain why debug inspect analyze analyse describe info summary", "`highwater run {}` explains what happens in a run, and -v adds all details"),
     ("logs log timeline trace", "`highwater run {} -v` prints the events of each node"),
     ("export extract", "`highwater scenarios {}` prints the scenario, and `highwater run {} --html FILE` writes a page"),

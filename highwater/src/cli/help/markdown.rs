@@ -1,4 +1,4 @@
-//! docs/cli.md: the reference of all commands and options.
+//! docs/reference/cli.md: the reference of all commands and options.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -12,7 +12,7 @@ const INTRODUCTION: &str = "\
 
 `highwater man --markdown` generates this page, and `highwater help COMMAND` prints all options of one command. \
 Here, the options that several commands share are described once, [at the end](#shared-options). \
-The [exit codes](output.md#exit-codes) and [Kafka's tools](kafka.md) have their own pages.
+The [exit codes](../output.md#exit-codes) and [Kafka's tools](../kafka.md) have their own pages.
 
 Values such as `exactly-once` and `broker-kill` may also be written with underscores, as in scenario files.
 ";

@@ -1,4 +1,4 @@
-//! The help of the command line. `--help`, the manual page and docs/cli.md all come from clap's definitions, to which
+//! The help of the command line. `--help`, the manual page and docs/reference/cli.md all come from clap's definitions, to which
 //! this module adds the groups of commands, the examples, and the choice of options for `-h`.
 
 mod examples;

@@ -11,7 +11,7 @@
 //! An [`Exemption`] carries the sentences that the report prints, so the decision and its explanation cannot disagree.
 //!
 //! Only a program's final state, such as its database, cannot be traced to single records. So a wrong final state is
-//! allowed after certain losses, which `docs/checkers.md` lists.
+//! allowed after certain losses, which `docs/reference/checkers.md` lists.
 
 pub mod clock;
 pub(crate) mod copies;

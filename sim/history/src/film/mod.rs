@@ -7,7 +7,7 @@
 //! - Only `mechanism` is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
 //!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
 //! - [`document`] converts a recording to the types of [`format`](mod@format), which are written as JSON and read from it.
-//!   The crate `story` adds the sentences. `docs/film.md` describes the format.
+//!   The crate `story` adds the sentences. `docs/reference/film.md` describes the format.
 
 mod builder;
 mod clusters;

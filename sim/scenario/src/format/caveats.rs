@@ -10,7 +10,7 @@ use crate::syntax::tree::Tree;
 const CAVEAT: Schema = Schema::Object(&Object {
     id: ObjectId::Caveat,
     name: "a difference or a defect",
-    doc: "[`highwater import`](audit.md#import-a-cluster) writes these entries. Remove an entry when it is no longer true.",
+    doc: "[`highwater import`](../audit.md#import-a-cluster) writes these entries. Remove an entry when it is no longer true.",
     fields: &[
         req("text", Schema::Text, "A description of the difference or the defect."),
         opt("file", Schema::Text, "The imported file in which it was found."),
@@ -18,7 +18,7 @@ const CAVEAT: Schema = Schema::Object(&Object {
         opt(
             "name",
             Schema::Text,
-            "The stable name of its kind, by which it can be [accepted](audit.md#accept-a-finding).",
+            "The stable name of its kind, by which it can be [accepted](../audit.md#accept-a-finding).",
         ),
         opt("about", Schema::List(&Schema::Text), "The keys, topics or files that it is about."),
         opt(
@@ -53,7 +53,7 @@ pub(super) const DEFECTS: Field = opt(
     "defects",
     Schema::List(&CAVEAT),
     "Problems of the real cluster that the imported scenario does not reproduce, such as replicas that are \
-     out of sync. Each defect fails an [audit](audit.md).",
+     out of sync. Each defect fails an [audit](../audit.md).",
 )
 .taking("a list of [defects](#a-difference-or-a-defect)");
 

@@ -29,7 +29,7 @@ pub(super) const CLIENT: Schema = Schema::Object(&Object {
         ),
         opt("postgres", server::POSTGRES, "Runs the installed PostgreSQL. Needs `--allow-programs`."),
         opt("redis", server::REDIS, "Runs the installed Redis. Needs `--allow-programs`."),
-        opt("function", FUNCTION, "Runs your own async Rust function. Needs [the Rust library](library.md)."),
+        opt("function", FUNCTION, "Runs your own async Rust function. Needs [the Rust library](../library.md)."),
     ],
 });
 
@@ -237,7 +237,7 @@ const ADMIN: Schema = Schema::Object(&Object {
         req(
             "command",
             Schema::Text,
-            "The command line of one of [Kafka's tools](kafka.md), such as `kafka-topics`.",
+            "The command line of one of [Kafka's tools](../kafka.md), such as `kafka-topics`.",
         ),
     ],
 });
@@ -285,7 +285,7 @@ const CRASHES: Field = opt(
 const PROGRAM: Schema = Schema::Object(&Object {
     id: ObjectId::Program,
     name: "a program",
-    doc: "A [program](programs.md) is your own executable, with any Kafka library. It finds the brokers in \
+    doc: "A [program](../programs.md) is your own executable, with any Kafka library. It finds the brokers in \
           `KAFKA_BOOTSTRAP_SERVERS`, or at `localhost:9092`.",
     fields: &[
         COMMON[1],
@@ -338,7 +338,7 @@ const FUNCTION: Schema = Schema::Object(&Object {
     id: ObjectId::Function,
     name: "a function",
     doc: "A function is async Rust code that you supply with `Scenario::function` of [the Rust \
-          library](library.md). Highwater checks it like a program.",
+          library](../library.md). Highwater checks it like a program.",
     fields: &[
         COMMON[1],
         COMMON[2],

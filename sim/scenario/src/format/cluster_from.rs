@@ -21,7 +21,7 @@ pub(crate) const KEY: &str = "cluster_from";
 pub(super) const FIELD: Field = opt(
     KEY,
     Schema::Text,
-    "In place of `cluster`: [another file](scenarios.md#share-a-cluster), relative to this one, whose `cluster` or \
+    "In place of `cluster`: [another file](../scenarios.md#share-a-cluster), relative to this one, whose `cluster` or \
      `clusters`, `links`, `topics`, `differences` and `defects` this scenario takes.",
 );
 

@@ -28,7 +28,7 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
     doc: "A program reads *inputs*, such as orders, and writes *results*, such as invoices. A delivery says \
           where both are, and which guarantee Highwater checks. Each entry of `to` is called a *sink*. A \
           result belongs to the input whose name or id it contains, such as `shop-12`. \
-          [Programs](programs.md) and [Services](services.md) explain the checks.",
+          [Programs](../programs.md) and [Services](../services.md) explain the checks.",
     fields: &[
         opt(
             "from",
@@ -69,7 +69,7 @@ pub(super) const DELIVERY: Schema = Schema::Object(&Object {
             "The part of an input that holds its id: `value`, `key`, `header:NAME`, `json:FIELD`, \
              `json:/POINTER` or `regex:PATTERN`. The template of that part must contain `{number}`, \
              `{uuid}` or `{message}`. With this key, a result that mentions several inputs [belongs to only \
-             one of them](services.md#ids).",
+             one of them](../services.md#ids).",
         ),
         opt(
             "response_id",
@@ -175,7 +175,7 @@ const FIELD: Schema = Schema::Object(&Object {
         req(
             "field",
             Schema::Text,
-            "The [name of the field](services.md#fields), such as `\"customer.name\"` or `\"column 2\"`.",
+            "The [name of the field](../services.md#fields), such as `\"customer.name\"` or `\"column 2\"`.",
         ),
         req(
             "values",

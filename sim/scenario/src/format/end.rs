@@ -46,11 +46,11 @@ pub(crate) const FINALLY: Schema = Schema::Object(&Object {
             VIOLATIONS,
             "Declares violations. With a plain list, the run fails if a listed violation is missing, or if any \
              other is reported. Default: the run fails on a broken guarantee, and on \
-             [harm to a message](invariants.md#harm-to-messages).",
+             [harm to a message](../invariants.md#harm-to-messages).",
         )
         .with_values(&[CHECKERS])
         .taking(
-            "a list of [checkers](checkers.md), of names of [invariants](invariants.md) or of [violations on a topic](#a-violation), or [`has`, \
+            "a list of [checkers](checkers.md), of names of [invariants](../invariants.md) or of [violations on a topic](#a-violation), or [`has`, \
              `allow` and `lacks`](#violations)",
         ),
         opt(

@@ -33,7 +33,7 @@ pub(crate) const HOW_TO_WRITE: &str = "put the condition under \"always\", \"nev
 const INVARIANT: Schema = Schema::Object(&Object {
     id: ObjectId::Invariant,
     name: "an invariant",
-    doc: "An [invariant](invariants.md) is a condition on a whole run. It has one of `always`, `never` and \
+    doc: "An [invariant](../invariants.md) is a condition on a whole run. It has one of `always`, `never` and \
           `sometimes`.",
     fields: &[
         opt("name", Schema::Text, "The name in reports. Default: the condition in words."),

@@ -19,7 +19,7 @@ pub(crate) const STEP_KEY: Field = opt(
     "kafka",
     Schema::Text,
     "start, roll: The version of Apache Kafka that the nodes run from now on, such as `\"4.3.1\"`. They keep \
-     their disks. Such an [upgrade](apache-kafka.md#rehearse-an-upgrade) needs `--kafka` or `--kafka-home`.",
+     their disks. Such an [upgrade](../apache-kafka.md#rehearse-an-upgrade) needs `--kafka` or `--kafka-home`.",
 );
 
 /// Returns the major and minor number of a complete version of Apache Kafka, such as `4.3.1`.

@@ -41,7 +41,7 @@ pub(super) const FIELD: Field = opt(
 const LIVENESS: Schema = Schema::Object(&Object {
     id: ObjectId::Liveness,
     name: "a liveness probe",
-    doc: "A [liveness probe](programs.md#liveness-probes) checks each instance of a program, and restarts the \
+    doc: "A [liveness probe](../programs.md#liveness-probes) checks each instance of a program, and restarts the \
           instance after several failures. It needs either `port` or `command`.",
     fields: &[
         opt(

@@ -18,7 +18,7 @@ const PROTOCOL: &str = "security.protocol";
 pub(crate) const MIRROR: Schema = Schema::Object(&Object {
     id: ObjectId::Mirror,
     name: "a mirror",
-    doc: "A [mirror](clusters.md#the-mirror) copies topics between clusters, as MirrorMaker 2 does. Give it \
+    doc: "A [mirror](../clusters.md#the-mirror) copies topics between clusters, as MirrorMaker 2 does. Give it \
           either `properties` or `file`. The properties can leave out `bootstrap.servers` for a cluster \
           that they call by its name in the scenario.",
     fields: &[

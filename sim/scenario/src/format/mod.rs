@@ -90,7 +90,7 @@ pub const SCENARIO: Schema = Schema::Object(&Object {
         opt(
             "clusters",
             Schema::Map(&CLUSTER),
-            "In place of `cluster`: [several clusters](clusters.md), each under its name.",
+            "In place of `cluster`: [several clusters](../clusters.md), each under its name.",
         ),
         cluster_from::FIELD,
         opt(
@@ -130,7 +130,7 @@ pub const SCENARIO: Schema = Schema::Object(&Object {
         opt(
             "sometimes",
             NAMES,
-            "Events that at least one run of a [sweep](seeds.md) should reach. The sweep lists those that \
+            "Events that at least one run of a [sweep](../seeds.md) should reach. The sweep lists those that \
              no run reached.",
         )
         .with_values(&[EVENTS]),
@@ -180,7 +180,7 @@ const CLUSTER: Schema = Schema::Object(&Object {
         opt(
             "version",
             Schema::Scalar,
-            "The [version of Kafka](kafka.md) that the nodes behave as, from `\"3.7\"` to `\"4.3\"`. For a \
+            "The [version of Kafka](../kafka.md) that the nodes behave as, from `\"3.7\"` to `\"4.3\"`. For a \
              version outside this range, Highwater uses the nearest version in it. Default: `\"4.3\"`.",
         )
         .taking("a string"),
@@ -219,13 +219,13 @@ const NODE: Schema = Schema::Object(&Object {
         opt(
             "zone",
             Schema::Text,
-            "For an [audit](audit.md): the zone that the node is in. All nodes of a zone fail together. \
+            "For an [audit](../audit.md): the zone that the node is in. All nodes of a zone fail together. \
              Kafka does not see this key. Default: the node's rack.",
         ),
         opt(
             "storage",
             Schema::Words(&["persistent", "ephemeral"]),
-            "For an [audit](audit.md): `\"ephemeral\"` means that the node's disk is deleted with its pod. \
+            "For an [audit](../audit.md): `\"ephemeral\"` means that the node's disk is deleted with its pod. \
              Default: `\"persistent\"`.",
         ),
         opt(
@@ -278,7 +278,7 @@ const NETWORK: Schema = Schema::Object(&Object {
 const CLUSTER_LINK: Schema = Schema::Object(&Object {
     id: ObjectId::ClusterLink,
     name: "a link between clusters",
-    doc: "In a scenario with [several clusters](clusters.md), each cluster has its own data centre. These \
+    doc: "In a scenario with [several clusters](../clusters.md), each cluster has its own data centre. These \
           settings apply between the hosts of two data centres, in each direction.",
     fields: &[
         req("between", Schema::Pair(&Schema::Text), "The names of the two clusters."),
@@ -375,7 +375,7 @@ const VARIANT: Schema = Schema::Object(&Object {
         opt(
             "answer",
             Schema::Text,
-            "In a [lesson](lessons.md): the text of a button that answers the lesson's last question. A \
+            "In a [lesson](../lessons.md): the text of a button that answers the lesson's last question. A \
              student who clicks that button sees this variant.",
         ),
         opt(

@@ -16,7 +16,7 @@ pub(super) const FIELD: Field = opt(
 const SAVED_FAILURE: Object = Object {
     id: ObjectId::SavedFailure,
     name: "a saved failure",
-    doc: "[`highwater test`](services.md#saved-failures) writes these keys. Do not edit them.",
+    doc: "[`highwater test`](../services.md#saved-failures) writes these keys. Do not edit them.",
     fields: &[
         req("finding", Schema::Text, "The checker that has reported the failure, or else its verdict."),
         opt("mistake", Schema::Text, "The mistake of the program that has led to it, if that is known."),

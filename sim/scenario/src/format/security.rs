@@ -35,7 +35,7 @@ pub(crate) const SECURITY: Schema = Schema::Object(&Object {
     id: ObjectId::Security,
     name: "the security of a cluster",
     doc: "With this key, all listeners require a SASL login. The users `admin`, `broker` and `node` always \
-          exist. [Security](security.md) explains them.",
+          exist. [Security](../security.md) explains them.",
     fields: &[
         opt(
             "mechanism",

@@ -73,7 +73,7 @@ pub(crate) const COMMON: [Field; 7] = [
     opt(
         "ask",
         Schema::Text,
-        "A question for the [quiz](guides/teach.md) in the HTML page of a run. The quiz asks it before the \
+        "A question for the [quiz](../guides/teach.md) in the HTML page of a run. The quiz asks it before the \
          step. The step's `note` is the answer.",
     ),
     opt("section", Schema::Text, "A heading, shown before the step."),

@@ -27,7 +27,7 @@ pub(super) const FIRST: Field = opt(
     "first",
     Schema::Int(0, i32::MAX as i64),
     "The `{number}` of the first message. If `first` is at least 1, `{number}` can serve as the \
-     [id](services.md#ids) that ties a program's result to this message. If `first` is at least 1000000, \
+     [id](../services.md#ids) that ties a program's result to this message. If `first` is at least 1000000, \
      Highwater recognises that id anywhere in a result. Default: `0`.",
 );
 pub(super) const KEY_FORMAT: Field = opt(

@@ -10,7 +10,7 @@ use crate::{Duration, Scenario, Step};
 pub(crate) const KEY: Field = opt(
     "what_if",
     Schema::Bool,
-    "If true, the scenario is a [what-if](output.md#what-if): a changed copy whose expectations describe the original. \
+    "If true, the scenario is a [what-if](../output.md#what-if): a changed copy whose expectations describe the original. \
      They do not fail the run, but invariants still do. Default: `false`.",
 );
 

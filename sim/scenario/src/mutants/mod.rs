@@ -61,7 +61,7 @@ impl Mutant {
             text: format!("there is no mutant \"{name}\""),
             help: match wire::nearest::nearest(name, Mutant::all().map(Mutant::name)) {
                 Some(near) => format!("did you mean \"{near}\"?"),
-                None => "docs/mutants.md lists them".to_owned(),
+                None => "docs/reference/mutants.md lists them".to_owned(),
             },
         })
     }

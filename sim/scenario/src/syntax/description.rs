@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn links_become_paths() {
-        let description = "A [mirror](clusters.md#the-mirror) is [a client](#a-client).";
+        let description = "A [mirror](../clusters.md#the-mirror) is [a client](#a-client).";
         assert_eq!(without_links(description), "A mirror (docs/clusters.md) is a client.");
     }
 }

@@ -1,5 +1,5 @@
 //! What a picture of the cluster needs besides logs and leaders: faults in force, voters, coordinators, the
-//! errors of clients, and the contents of records. `docs/film.md` describes the format.
+//! errors of clients, and the contents of records. `docs/reference/film.md` describes the format.
 
 mod commands;
 mod commits;

@@ -122,7 +122,7 @@ fn sometimes(tree: &Tree) -> Result<Vec<String>, Diagnostic> {
             let diagnostic = name.error(format!("there is no event \"{text}\""));
             let help = match nearest(text, known.iter().copied()) {
                 Some(near) => format!("did you mean \"{near}\"?"),
-                None => "docs/format.md lists them under \"Events\"".to_owned(),
+                None => "docs/reference/format.md lists them under \"Events\"".to_owned(),
             };
             return Err(diagnostic.help(help));
         }

@@ -10,19 +10,19 @@ use crate::syntax::schema::{Field, Object, ObjectId, Schema, opt, req};
 pub(crate) const LANGUAGE: Field = opt(
     "language",
     Schema::Text,
-    "In a [chapter](lessons.md): the language of its texts, as a tag such as `\"nb\"` or `\"pt-BR\"`. \
+    "In a [chapter](../lessons.md): the language of its texts, as a tag such as `\"nb\"` or `\"pt-BR\"`. \
      Default: English.",
 );
 
 pub(crate) const LABELS: Field = opt(
     "labels",
     Schema::Map(&Schema::Text),
-    "In a [chapter](lessons.md): texts that replace the page's own. `highwater learn --print-labels` \
+    "In a [chapter](../lessons.md): texts that replace the page's own. `highwater learn --print-labels` \
      prints their keys.",
 );
 
 pub(crate) const KEY: Field =
-    opt("chapter", CHAPTER, "The tabs Try, Type and Check of a [chapter](lessons.md). A run ignores them.");
+    opt("chapter", CHAPTER, "The tabs Try, Type and Check of a [chapter](../lessons.md). A run ignores them.");
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 const CONTROLS: Schema = Schema::List(&Schema::Words(Control::WORDS));
@@ -42,7 +42,7 @@ const SET_UP: Field = opt(
 const CHAPTER: Schema = Schema::Object(&Object {
     id: ObjectId::Chapter,
     name: "a chapter",
-    doc: "A [chapter](lessons.md) has up to four tabs, which all use the scenario's cluster. The tab Watch \
+    doc: "A [chapter](../lessons.md) has up to four tabs, which all use the scenario's cluster. The tab Watch \
           plays the scenario's own steps.",
     fields: &[
         opt(
@@ -83,14 +83,14 @@ const TRY: Schema = Schema::Object(&Object {
         ),
         opt("show", Schema::Text, "The headline before the first click."),
         NOTE,
-        opt("controls", CONTROLS, "The [controls](lessons.md#controls) to offer first. Default: all."),
+        opt("controls", CONTROLS, "The [controls](../lessons.md#controls) to offer first. Default: all."),
     ],
 });
 
 const TYPE: Schema = Schema::Object(&Object {
     id: ObjectId::TypeTab,
     name: "a Type tab",
-    doc: "In Type, the student types commands into [the shell](shell.md), below the picture.",
+    doc: "In Type, the student types commands into [the shell](../shell.md), below the picture.",
     fields: &[
         SET,
         SET_UP,
@@ -140,7 +140,7 @@ const TASK: Schema = Schema::Object(&Object {
         opt(
             "controls",
             CONTROLS,
-            "The [controls](lessons.md#controls) that the student may use, by a click or by a command. \
+            "The [controls](../lessons.md#controls) that the student may use, by a click or by a command. \
              Default: all but `\"cluster\"`, which a task cannot have.",
         ),
         opt(
@@ -183,7 +183,7 @@ const REQUIREMENT: Schema = Schema::Object(&Object {
 const FAULTS: Field = req(
     "faults",
     Schema::List(&Schema::Words(FAULT_WORDS)),
-    "The [kinds of faults](audit.md#which-plans-are-tried). Only `no_loss` can have `\"cut\"`.",
+    "The [kinds of faults](../audit.md#which-plans-are-tried). Only `no_loss` can have `\"cut\"`.",
 );
 const MAX_FAULTS: Field =
     req("max_faults", Schema::Int(1, 3), "The most faults of a plan. Three take minutes.");

@@ -189,7 +189,7 @@ const SELECTORS: [Field; 8] = [
     opt(
         "mirror",
         Schema::Text,
-        "The source cluster and the target cluster of a [mirror](clusters.md#the-mirror), as in \
+        "The source cluster and the target cluster of a [mirror](../clusters.md#the-mirror), as in \
          `\"dc1->dc2\"`.",
     ),
 ];

@@ -429,7 +429,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "longest_outage",
         FieldType::Number(&Figure::LongestOutage),
         &[Time],
-        "The longest [outage](output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
+        "The longest [outage](../output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
          bound.",
     )
     .growing()
@@ -458,7 +458,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "reacts",
         FieldType::Reactions,
         &[Reads, Outcomes, Output, Time],
-        "A [reaction to a fault](programs.md#waiting-for-a-reaction) of a program whose `delivery` has inputs. \
+        "A [reaction to a fault](../programs.md#waiting-for-a-reaction) of a program whose `delivery` has inputs. \
          A list accepts any of its entries.",
     )
     .needing(Insight::Reactions)
@@ -539,7 +539,7 @@ pub const MEASURABLES: &[Measurable] = &[
         "longest_outage",
         FieldType::Number(&Figure::LongestOutage),
         &[Time],
-        "The longest [outage](output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
+        "The longest [outage](../output.md#outages) so far, or 0 if there was none. A plain duration is an upper \
          bound.",
     )
     .growing()

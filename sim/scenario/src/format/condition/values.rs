@@ -156,7 +156,7 @@ impl ValueReader<'_, '_> {
                      scenario's key \"sometimes\"",
                 ));
             }
-            let listed = diagnostic.help("docs/format.md lists them under \"Node events\"");
+            let listed = diagnostic.help("docs/reference/format.md lists them under \"Node events\"");
             return Err(listed.suggest(name, &node_event_names()));
         };
 
@@ -219,7 +219,7 @@ fn name(named: Named, tree: &Tree) -> Result<Test, Diagnostic> {
 
     let unknown = || {
         let diagnostic = tree.error(format!("\"{found}\" is not {noun}"));
-        diagnostic.help("docs/format.md lists the names").suggest(found, &known)
+        diagnostic.help("docs/reference/format.md lists the names").suggest(found, &known)
     };
     known.iter().find(|name| **name == found).map(|name| Test::Name(named, name)).ok_or_else(unknown)
 }

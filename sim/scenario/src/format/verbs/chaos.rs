@@ -13,7 +13,7 @@ pub(super) static CHAOS: VerbSpec = VerbSpec {
     key: opt(
         "chaos",
         CHAOS_SCHEMA,
-        "Injects random faults, which the seed decides. [Faults and chaos](faults.md) explains the rules.",
+        "Injects random faults, which the seed decides. [Faults and chaos](../faults.md) explains the rules.",
     ),
     extra_keys: &["cluster"],
     parse: |verb, _| Ok(Verb::Chaos(Box::new(chaos(verb.value)?))),

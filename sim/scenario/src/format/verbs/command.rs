@@ -23,7 +23,7 @@ pub(super) static COMMAND: VerbSpec = VerbSpec {
     key: opt(
         "command",
         Schema::Text,
-        "Runs one of [Kafka's tools](kafka.md), such as `kafka-topics`, and waits until it ends. The tool \
+        "Runs one of [Kafka's tools](../kafka.md), such as `kafka-topics`, and waits until it ends. The tool \
          runs on a host called `lab`.",
     ),
     extra_keys: &[

@@ -38,7 +38,7 @@ pub(super) const EXTRA_KEYS: [Field; 3] = [
         Schema::Duration,
         "expect: How long to wait for the condition to hold. Default: no wait, so the condition must hold \
          at once. Without this key, an expectation on an intercept still waits up to 60 s. On [real \
-         nodes](glossary.md#node), the other expectations wait up to 1 s.\n\
+         nodes](../glossary.md#node), the other expectations wait up to 1 s.\n\
          roll: How long to wait for each node to reach the state in `until`. The step fails after that \
          time. Default: `\"10m\"`.",
     ),

@@ -249,7 +249,7 @@ const COVERED: Field = opt(
     Schema::Bool,
     "power_off, wipe, restore: Kafka may lose messages when a disk loses data, so such a loss is normally \
      not a broken guarantee. If true, Highwater checks at this step whether [enough other \
-     nodes](faults.md#require-that-kafka-survives-a-lost-disk) have the data. If they do, a loss that this \
+     nodes](../faults.md#require-that-kafka-survives-a-lost-disk) have the data. If they do, a loss that this \
      step causes fails the run. Default: `false`.",
 );
 

@@ -15,7 +15,7 @@ pub(super) static SHOW: VerbSpec = VerbSpec {
     key: opt(
         "show",
         Schema::Text,
-        "Marks a moment at which the animation of a [lesson](lessons.md) stops. This text is the headline \
+        "Marks a moment at which the animation of a [lesson](../lessons.md) stops. This text is the headline \
          there, and the step's `note` appears below it. The step takes 1 µs.",
     ),
     extra_keys: &["hide", "draw", "metric", "challenge"],

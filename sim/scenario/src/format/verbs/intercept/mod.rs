@@ -21,7 +21,7 @@ pub(super) static INTERCEPT: VerbSpec = VerbSpec {
     key: opt(
         "intercept",
         INTERCEPT_SCHEMA,
-        "Drops, delays or fails single requests of clients or nodes. [Intercepts](faults.md#intercepts) explains \
+        "Drops, delays or fails single requests of clients or nodes. [Intercepts](../faults.md#intercepts) explains \
          the rules.",
     ),
     extra_keys: &[],
