@@ -1,6 +1,10 @@
 //! Compares the harms of a search with those of an earlier version of its file.
 //!
 //! The comparison is by kinds of faults, and not by plans: those differ as soon as a partition is added.
+//!
+//! The plan of a new harm also runs on the earlier version, with several seeds, so that a race that both versions have
+//! is no regression. A new or stricter invariant is none either if the earlier version breaks it too. A step or a final
+//! expectation that fails in both versions hides what follows it, and leaves the comparison undecided.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
