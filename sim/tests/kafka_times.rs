@@ -1,4 +1,7 @@
 //! Failovers take as long as with Apache Kafka 4.3.1. `tests/interop/java-waits` measures Kafka's clients.
+//!
+//! After its leader loses power, a Java producer with default settings waits 55.0, 32.5 and 30.1 s at 0.2, 2 and 10
+//! messages a second. On a real kernel, with the leader frozen by SIGSTOP, it waits 55.1, 32.6 and 30.4 s.
 
 use account::{RunReport, Verdict};
 use serde_json::{Value, json};
