@@ -189,6 +189,9 @@ impl Scenario {
     /// - `MADSIM_TEST_NUM` is the number of consecutive seeds to try, by default 1. The report is that of the first run
     ///   that does not pass, or else that of the last run.
     ///
+    /// madsim's other variables are not read. The first run installs a panic hook in this process. Panics outside a run
+    /// still reach your own hook.
+    ///
     /// # Errors
     ///
     /// Fails if the variant, an override, a mutant or one of these variables is invalid, or if a function is missing or
@@ -212,6 +215,9 @@ impl Scenario {
     /// Reduces a failing run to a small scenario with the same failure, and writes it to `path`, like `highwater shrink`.
     ///
     /// The seed is chosen as by [`run`](Scenario::run). Shrinking uses all cores, and stops after 110 seconds.
+    ///
+    /// If the scenario has a function, its nodes, topics and settings stay, because correct code could fail without
+    /// them. A broken closure returns the same error in the small scenario, apart from its numbers.
     ///
     /// ```no_run
     /// let scenario = highwater::Scenario::from_file("tests/failover.json")?;
@@ -251,6 +257,8 @@ impl Scenario {
     /// Simulates the scenario once for each seed, on all cores.
     ///
     /// Unlike `highwater sweep`, this runs only the selected variant. madsim's variables do not change its seeds.
+    /// It does not report which events of the scenario's list `sometimes` never occurred, but an invariant with
+    /// `sometimes` that no run reaches fails the sweep.
     ///
     /// # Errors
     ///

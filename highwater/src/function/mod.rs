@@ -18,6 +18,19 @@
 //!
 //! A seed repeats its run only if the function keeps no state outside its own tasks and its [`Context`]: a `static` or
 //! a captured `Arc` is shared by all runs of a sweep. `docs/library.md` has the other rules.
+//!
+//! A function cannot listen on a port, or reach the brokers through madsim's `net`: use [`Context::connect`]. A
+//! `select!` needs `biased;`, because it otherwise picks a branch at random, regardless of the seed.
+//!
+//! # How a function ends
+//!
+//! - It exits with code 0 if it returns `Ok`, with 1 if it returns `Err`, and with 101 if one of its tasks panics.
+//! - A `kill` step drops all its tasks. Their destructors cannot send, print or store anything.
+//! - A `stop` step asks it to return: see [`Context::is_stopping`].
+//! - If it loops forever over an `.await` that never waits, the run fails.
+//! - If it blocks its thread for 10 real seconds, `run` returns an error. The blocked thread cannot be ended.
+//!
+//! When the client restarts, the function is called again.
 
 mod consumer;
 mod context;

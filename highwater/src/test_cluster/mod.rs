@@ -18,7 +18,8 @@ pub use report::ClusterReport;
 const DEFAULT_HISTORY_LIMIT: u64 = 128 << 20;
 
 /// A Kafka cluster on free ports of this machine, for rdkafka or any other client. Its nodes are threads of this
-/// process. Dropping it ends them and removes their files.
+/// process. Dropping it ends them and removes their files. If the process is killed, the files stay behind. Starting a
+/// cluster raises the process's limit on open files.
 ///
 /// ```
 /// use highwater::{TestCluster, json};

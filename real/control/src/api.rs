@@ -1,4 +1,39 @@
 //! The endpoints of the control API.
+//!
+//! `docs/fixtures.md` introduces `steps`, `check`, `topics`, `state` and `events`. `docs/reference/json.md` has the
+//! responses.
+//!
+//! - `POST /v1/check` takes `delivery`, `within`, `allow` and `html`. A delivery, or each in a list, needs `from` and
+//!   `to`. It may have `guarantee` (such as `"exactly_once"`), `ordered`, `only`, `id` and `result_id`. The status is
+//!   409 if the history has exceeded its limit.
+//! - `POST /v1/produce` sends 1 to 10,000 `messages` to an existing `topic`, with `acks` of `"0"`, `"1"` or `"all"`
+//!   (the default). Each may have `partition`, `key`, `value` and `headers`, a list of pairs. It never retries, and the
+//!   status is 200 even if a message fails.
+//! - `POST /v1/messages` reads the newest messages of a `topic` from the logs, up to about 16 MiB. It takes
+//!   `partitions`, `before` (an offset), `limit` (10 for each partition) and `max_bytes` (256 for each key and value).
+//! - `POST /v1/settings` returns the settings of a `topic`.
+//! - `POST /v1/commands` runs a short command of `highwater ctl`, given as a list `words`.
+//! - `GET /metrics` and `GET /health` need the API's token here. Messages and requests are counted only with
+//!   `up --metrics`.
+//! - `GET /v1/overview` supplies the live page, and may change in any release.
+//!
+//! # Errors
+//!
+//! | status | `kind` | cause |
+//! | --- | --- | --- |
+//! | 400 | `malformed` | The request is invalid, or its URL has a query string. |
+//! | 401 | `unauthorized` | The token is missing or wrong. |
+//! | 403 | `forbidden` | `Host` is not `127.0.0.1` or `localhost`, or `Origin` names another site. |
+//! | 404 | `not_found` | There is no such endpoint. |
+//! | 405 | `method_not_allowed` | The endpoint needs another method. |
+//! | 408 | `timeout` | The headers or the body took more than five seconds to arrive. |
+//! | 409 | `expectation` | An expectation did not hold. |
+//! | 409 | `failed` | The request is not possible in the cluster's present state. |
+//! | 413 | `too_large` | The body is larger than 1 MiB. |
+//! | 422 | `unsupported` | Real nodes cannot do this. |
+//! | 431 | `too_large` | The request line and headers are larger than 16 KiB. |
+//! | 503 | `busy` | Too many requests are running. |
+//! | 503 | `shutting_down` | The cluster is ending. |
 
 use std::io;
 use std::net::TcpListener;

@@ -1,4 +1,4 @@
-//! Controls a real cluster from other processes, with HTTP and JSON on loopback. `docs/fixtures.md` is the reference.
+//! Controls a real cluster from other processes, with HTTP and JSON on loopback. `docs/fixtures.md` shows how.
 //!
 //! - [`api`] serves a [`Session`](live::session::Session) to the holders of its [`Token`].
 //! - [`monitoring`] serves `/metrics` and `/health` on a port of their own.

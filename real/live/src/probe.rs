@@ -1,4 +1,8 @@
 //! The [`ClusterProbe`] of real nodes, which answers from the last snapshot and from the nodes' files.
+//!
+//! Logs are read only at the end of a run, and before a command deletes messages or changes retention. So a message
+//! that was removed between a change of leader and the next read is not checked, and a run that fails before its last
+//! step has no final read.
 
 use std::path::{Component, Path};
 

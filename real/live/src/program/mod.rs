@@ -1,4 +1,8 @@
 //! Runs a user's program natively, as a child process that reaches the brokers through the proxy.
+//!
+//! `stop` signals only that process, whereas `kill` and `pause` act on its process group. Programs reach each other at
+//! `localhost`, so two runs can compete for a port. A request and a line that is printed just after it may be recorded
+//! in the opposite order.
 
 mod default_ports;
 mod output;

@@ -1,4 +1,14 @@
 //! Validates the steps of a request, passes them to the runner, and collects their results.
+//!
+//! A whole list is validated before its first step runs, and continues if its caller disconnects. A name that a step
+//! defines with `as` stays valid in later requests. A step that names several nodes acts on all of them or on none.
+//!
+//! A client is named by its `client.id`, even before it has connected. It is written `client:ID` if that id is also a
+//! node's name, a name from `as`, or one of `brokers`, `controllers`, `lab` and `rest`. The `from` of an intercept is
+//! always a plain `client.id`. `rest` includes clients that connect later.
+//!
+//! A group's `lag` covers the topics that its members read, or for which it has committed offsets. While it has no such
+//! topic, every expectation on `lag` fails.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

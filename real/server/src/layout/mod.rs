@@ -1,6 +1,13 @@
 //! Plans a start: applies a request on top of the cluster that its directory has.
 //!
 //! The directory has the cluster's [`description`], and one folder for each node, named after it.
+//!
+//! A later start can add brokers, but not remove them or change the number of controllers. If it is refused or killed
+//! before it is ready, the directory keeps its earlier settings and security, and only the added brokers stay.
+//!
+//! If a later start names a scenario, each earlier `--set` is applied to it again, except to a topic that this start
+//! creates. A scenario is refused if one of its topics exists with another size, or without one of its settings. The
+//! nodes must start to find that out, but delete nothing before `log.initial.task.delay.ms`, by default 30 seconds.
 
 mod description;
 mod directory;

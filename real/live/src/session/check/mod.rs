@@ -7,6 +7,16 @@
 //! 2. `logs` reads the leaders' files, which now have every record that the recording shows as acknowledged.
 //! 3. [`programs::verdict::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
 //! 4. If results are still missing and there is time left, another round follows. Otherwise `report` writes the result.
+//!
+//! A message with `acks=0` gets five seconds to reach a log, and an election gets 30. In a partition without a leader,
+//! a message counts as present if it is on a replica that could be elected. The order of a producer's messages is not
+//! checked, because several producers can share a `client.id`.
+//!
+//! In a delivery, results count only in the topic `to`, so an input in a dead-letter topic has none. An input needs no
+//! result if it was written after the check began, if it has an empty value and no id, or if an earlier start has left
+//! it and the service does not fetch it. Without an `id`, two equal inputs need two results; with one, they may share
+//! a result. Without a `result_id`, the id is first sought at its place in the input, and then as a whole word, in
+//! upper or lower case, in the result's value, key and headers.
 
 mod causes;
 mod error;

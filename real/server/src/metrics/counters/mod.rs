@@ -3,6 +3,8 @@
 //! Each counts what Kafka's metric of that name counts (`ReplicaManager`, `BrokerTopicStats`). Appends and their failures
 //! come from the node's events. Requests and fetched bytes are parsed from the frames of accepted connections, each of
 //! which has one request in progress at a time.
+//!
+//! Unlike in Kafka, incoming messages and bytes are counted as they are stored: recompressed, and without duplicates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
