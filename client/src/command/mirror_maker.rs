@@ -1,4 +1,11 @@
 //! `connect-mirror-maker` (`MirrorMaker.main`): runs a [`Mirror`] until it is stopped, and prints its log.
+//!
+//! The exit code is:
+//!
+//! - 143 after SIGTERM or Ctrl+C, once the positions are stored;
+//! - 1 if one of Connect's three topics is not compacted, or could not be created within 60 s;
+//! - 2 if the properties are invalid, or a cluster that the mirror writes to did not answer in the first 60 s;
+//! - 255 if the command line is wrong.
 
 use alloc::format;
 use alloc::string::{String, ToString};

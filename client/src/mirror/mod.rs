@@ -13,6 +13,10 @@
 //!
 //! Topics and records are MirrorMaker's, so either program continues where the other stopped. Unlike MirrorMaker,
 //! a mirror does not join Connect's group, so two processes with the same flow do not share its work.
+//!
+//! The flow `dc1->dc2` keeps its offset syncs in `mm2-offset-syncs.dc2.internal` on dc1. On dc2, it keeps its
+//! checkpoints in `dc1.checkpoints.internal`, and its positions in `mm2-offsets.dc1.internal`. The topics
+//! `mm2-status.dc1.internal` and `mm2-configs.dc1.internal` stay empty: only Apache Kafka's MirrorMaker uses them.
 
 mod acls;
 mod checkpoints;

@@ -2,6 +2,14 @@
 //!
 //! Nodes and clients know only which connections use TLS. This module turns their settings into sessions, which
 //! the sockets drive.
+//!
+//! A node uses the same two stores for incoming and outgoing connections. Without a trust store, outgoing connections
+//! trust the authorities that are installed on the machine. On an `SSL` listener the principal is the certificate's
+//! subject, as RFC 2253 writes it. On a `SASL_SSL` listener it is always the SASL user, and only
+//! `listener.name.NAME.ssl.client.auth` asks for a certificate.
+//!
+//! Unlike Java, there is no session resumption and no post-quantum key exchange. The regular expressions of
+//! `ssl.principal.mapping.rules` cannot have look-around or back references.
 
 mod certificate;
 mod error;
