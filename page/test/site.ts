@@ -142,6 +142,7 @@ test("the simulator links back to the manual", async () => {
 
 test("each lab in the list has a link that runs it", async () => {
   const page = await visit(`${base}reference/labs.html`);
+  const links = await targets(page, 'main td a[href*="#lab="]');
   const names = links.map((link) => link.split("#lab=")[1]);
   assert.deepEqual(names.map((name) => `${name}.json`).sort(), readdirSync("../scenarios/labs").sort());
   for (const [at, link] of links.entries()) {
