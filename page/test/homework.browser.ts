@@ -114,7 +114,7 @@ test("each name keeps its solutions, in all tabs, until the work is deleted", as
 });
 
 test("a link with another seed leads to the teacher's edition too", async () => {
-  const { page } = await visit(browser, `${server.url}&lab=${LOG}&seed=3&tab=check`);
+  const { page } = await visit(browser, `${server.url}&lab=${LOG}&seed=3&view=lesson&tab=check`);
   await giveName(page, "Ann");
   assert.equal(await has(page, control("hint")), false);
 });
