@@ -35,13 +35,26 @@ fn the_help_leads_with_the_main_job() {
 }
 
 #[test]
-fn the_short_help_fits_a_screen_and_the_long_one_has_every_option() {
+fn the_short_help_fits_a_screen() {
+    const MAIN_COMMANDS: [&str; 6] = ["run", "sweep", "audit", "test", "learn", "grade"];
+
+    // Kafka's tool has no `-h`. Each other one fails here if its table names an option that does not exist.
+    for path in paths(&highwater::cli::command(), "").iter().filter(|path| path.trim() != "kafka-dump-log") {
+        let help = stdout(&format!("{path} -h"));
+        let max_lines = if MAIN_COMMANDS.contains(&path.trim()) { 24 } else { 30 };
+        assert!(help.lines().count() <= max_lines, "{help}");
+        assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
+
+        assert!(help.contains("\nExamples:\n  # "), "{help}");
+        assert!(help.lines().last().unwrap().starts_with(&format!("`highwater{path} --help`")), "{help}");
+    }
+}
+
+#[test]
+fn the_long_help_has_every_option() {
     let mut cli = highwater::cli::command().term_width(100);
     cli.build();
     for command in cli.get_subcommands_mut() {
-        let short = command.render_help().to_string();
-        assert!(short.lines().count() <= 60, "{short}");
-
         let long = command.render_long_help().to_string();
         for option in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long)
         {

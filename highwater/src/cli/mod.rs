@@ -274,7 +274,9 @@ pub fn main() -> ExitCode {
             return ExitCode::from(usage_error(&describe(&error, &arguments)));
         }
         Err(help) => {
-            out::styled(&help.render().ansi().to_string());
+            let is_help = help.kind() == clap::error::ErrorKind::DisplayHelp;
+            let short = is_help.then(|| help::short::for_arguments(&arguments)).flatten();
+            out::styled(&short.unwrap_or_else(|| help.render().ansi().to_string()));
             return ExitCode::from(out::finish(0));
         }
     };

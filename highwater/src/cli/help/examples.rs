@@ -1,4 +1,4 @@
-//! The examples of each command.
+//! The examples of each command. `-h` shows the first two.
 
 /// A command, the purpose of an example, and its arguments. clap reads a help template up to each `}`, so braces must
 /// not be nested.
@@ -8,9 +8,9 @@ const EXAMPLES: &[(&str, &str, &str)] = &[
     ("", "Show the common options of a command; --help shows all", "run -h"),
     ("", "List the topics of a real cluster", "kafka-topics --bootstrap-server localhost:9092 --list"),
     ("run", "Run a lab; the same seed gives the same run", "kill-broker-1 --seed 7"),
-    ("run", "Run it on Apache Kafka itself", "kill-broker-1 --seed 7 --kafka 4.3.1"),
-    ("run", "Write the run as a page", "min-isr --html run.html"),
     ("run", "Compare the outcome with that of a safer setting", "acks-1-loses --seed 7 --what-if acks=all"),
+    ("run", "Write the run as a page", "min-isr --html run.html"),
+    ("run", "Run it on Apache Kafka itself", "kill-broker-1 --seed 7 --kafka 4.3.1"),
     ("run", "Change a setting, and keep the expectations", "kill-broker-1 --seed 7 --set linger.ms=20"),
     ("scenarios", "List the labs, exercises and incidents", ""),
     ("scenarios", "Print one, as a start for your own", "kill-broker-1"),

@@ -1,6 +1,7 @@
 //! The help of the command line. `--help`, the manual page and docs/reference/cli.md all come from clap's definitions, to which
 //! this module adds the groups of commands, the examples, and the choice of options for `-h`.
 
+mod common;
 mod examples;
 pub mod manual;
 pub mod markdown;
@@ -42,7 +43,7 @@ pub fn complete(cli: Command) -> Command {
         }
     }
     let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}\n");
-    with_examples(cli.mut_subcommands(short::hide_rare_options), "highwater", &template)
+    with_examples(cli, "highwater", &template)
 }
 
 fn about(cli: &Command, name: &str) -> String {

@@ -10,7 +10,6 @@ use super::arg_groups::{ConnectionArgs, DependencyArgs, HttpArgs, InputArgs, Sch
 use crate::cli::groups::nodes::KafkaArgs;
 use crate::cli::groups::reports::ReportArgs;
 use crate::cli::groups::seeds::{ManySeeds, Shard, Stopping, parse_budget};
-use crate::cli::help::short::hide_rare_options;
 use crate::cli::spelling;
 use crate::cli::up::passwords;
 use service_test::faults::ServiceFaultKind;
@@ -289,7 +288,7 @@ impl Args for LazyTestArgs {
             let about = command.get_about().cloned().unwrap_or_default();
             let long_about = command.get_long_about().cloned().unwrap_or_default();
             let command = TestArgs::augment_args(command).about(about).long_about(long_about);
-            hide_rare_options(command.next_help_heading(None))
+            command.next_help_heading(None)
         })
     }
 
