@@ -38,7 +38,7 @@ pub fn pointer_for(name: &str) -> Option<&'static str> {
         "brokers" | "nodes" => Some("/cluster/brokers"),
         "controllers" => Some("/cluster/controllers"),
         "partitions" => Some("/topics/0/partitions"),
-        "replicas" | "replication_factor" => Some("/topics/0/replication_factor"),
+        "replicas" | "replication_factor" | "rf" => Some("/topics/0/replication_factor"),
         _ => None,
     }
 }

@@ -87,6 +87,44 @@ fn an_unknown_verb_gets_the_right_one_or_all() {
 }
 
 #[test]
+fn a_step_that_the_format_lacks_leads_to_what_does_the_same() {
+    for (verb, expected) in [
+        ("produce", r#"{ "producer": { "topic": "#),
+        ("produce_messages", r#"{ "send": "A" }"#),
+        ("consume", r#"{ "consumer": { "topics": "#),
+        ("delay", r#"did you mean "wait"?"#),
+        ("elect", "kafka-leader-election"),
+        ("reassignPartition", "kafka-reassign-partitions"),
+        ("add_broker", r#""start": "later""#),
+        ("kill_consumer", r#"did you mean "kill"?"#),
+        ("restart_consumer", r#"did you mean "roll"?"#),
+    ] {
+        assert_helps(&with_step(json!({ verb: "payments" })), expected);
+    }
+}
+
+#[test]
+fn a_suggested_verb_comes_without_the_lines_on_other_verbs() {
+    let help = help(&with_step(json!({ "sleep": "5s" }))).unwrap();
+    assert_eq!(help, r#"did you mean "wait"? Lets virtual time pass."#);
+}
+
+#[test]
+fn a_key_that_the_format_lacks_leads_to_what_does_the_same() {
+    for (pointer, key, expected) in [
+        ("/cluster", "racks", r#""brokers": { "1": { "rack": "a" }"#),
+        ("/cluster", "zookeeper", "KRaft"),
+        ("/cluster", "voters", r#"did you mean "controllers"?"#),
+        ("/cluster", "min_isr", r#""min.insync.replicas""#),
+        ("/topics/0", "minIsr", r#""min.insync.replicas""#),
+        ("/topics/0", "leader", r#"did you mean "assignment"?"#),
+        ("", "seed", "--seed 7"),
+    ] {
+        assert_helps(&with_key(pointer, key, json!(3)), expected);
+    }
+}
+
+#[test]
 fn a_kafka_setting_is_sent_to_its_config() {
     for (pointer, key, expected) in [
         ("/clients/api/producer", "acks", r#"put it into "config", as in "config": { "acks": … }"#),

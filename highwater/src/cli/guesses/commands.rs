@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Command;
 use scenario::text::quote_argument;
 
-use super::{COMPARISONS, FAULTS, has_scenario, is_setting, is_typo_of, look_up};
+use super::{COMPARISONS, FAULTS, RESTART, has_scenario, is_setting, is_typo_of, look_up};
 use crate::cli::input::{self, FileKind};
 
 const SETTINGS: &str = "Apache Kafka's documentation describes its settings; `highwater run {} --seed 1 --what-if KEY=VALUE` shows what one does";
@@ -41,6 +41,12 @@ const ADVICE: &[(&str, &str)] = &[
     ("logs log timeline trace", "`highwater run {} -v` prints the events of each node"),
     ("export extract", "`highwater scenarios {}` prints the scenario, and `highwater run {} --html FILE` writes a page"),
     ("report", "a run writes its own reports, as in `highwater run {} --html FILE`; there are also --json, --junit and --svg"),
+    ("produce publish", "`highwater kafka-console-producer` writes to a running cluster, such as that of `highwater up`"),
+    ("consume tail", "`highwater kafka-console-consumer` reads from a running cluster, such as that of `highwater up`"),
+    ("topic topics", "`highwater kafka-topics` lists and changes the topics of a running cluster, such as that of `highwater up`"),
+    ("bench benchmark perf", "`highwater kafka-producer-perf-test` measures a running cluster, and `highwater matrix` compares durability settings"),
+    ("down", "a cluster ends when you press Ctrl-C in the terminal of `highwater up`"),
+    ("restart", RESTART),
     ("record save", "`highwater run {} --record FILE` writes a record"),
 ];
 

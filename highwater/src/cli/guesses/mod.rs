@@ -18,6 +18,8 @@ use super::input::{self, Expected, FileKind};
 
 const FAULTS: &str = "faults are steps of the scenario, such as { \"kill\": \"broker-1\" }, or { \"chaos\": { \"for\": \"30s\" } } \
     for random ones; `highwater new` writes an example, and `highwater schema --markdown` lists all steps";
+const RESTART: &str =
+    "to restart a node of `highwater up`, run `highwater ctl stop NODE` and then `highwater ctl start NODE`";
 const COMPARISONS: &str = "`highwater run {} --seed 1 --what-if acks=all` shows a run with and without a change, and \
     `highwater sweep {} --matrix acks=1,all` compares values over many seeds; `highwater compare` is for versions of Apache Kafka";
 
@@ -59,6 +61,11 @@ fn misplaced(word: &str, words: &[String]) -> Option<String> {
             format!("--json prints to standard output: --json > {}", quote_argument(word))
         }
         "compare" => COMPARISONS.to_owned(),
+        "ctl" if word == "restart" => RESTART.to_owned(),
+        "ctl" if matches!(word, "partition" | "isolate" | "disconnect") => {
+            "`highwater ctl cut NODE` cuts the links of a node, and `highwater ctl heal` restores them"
+                .to_owned()
+        }
         "run" | "replay" if has_scenario(word) => "`highwater sweep` runs several scenarios".to_owned(),
         "run" | "replay" | "shrink" if word.parse::<u64>().is_ok() => {
             format!("for a seed, write --seed {word}")

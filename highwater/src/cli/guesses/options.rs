@@ -28,6 +28,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("compare diff", "what-if"),
     ("kafka-version", "kafka"),
     ("history", "edn"),
+    ("input input-topic", "from"),
+    ("output output-topic", "to"),
 ];
 
 /// Options for what a scenario decides, or what another command does. `{}` stands for the scenario.
@@ -37,7 +39,15 @@ const ADVICE: &[(&str, &str)] = &[
     ("timeout time-limit max-time duration time until", "a run lasts as long as its steps, such as { \"wait\": \"30s\" }"),
     ("invariant invariants", "invariants are a key of the scenario; docs/invariants.md has examples"),
     ("dry-run validate check", "every run validates its scenario first; `highwater check {}` only validates it"),
+    ("rack racks zones", "racks are part of a scenario's cluster, as in \"brokers\": { \"1\": { \"rack\": \"a\" } }"),
     ("shrink minimize", "`highwater shrink {} --seed N` reduces a failed run"),
+];
+
+/// Options that users try with `up`, which usually has no scenario to change.
+#[rustfmt::skip]
+const ADVICE_FOR_UP: &[(&str, &str)] = &[
+    ("d detach daemon background", "`highwater up` stays in the foreground; start it with & or in another terminal"),
+    ("partitions replicas replication-factor rf", "--topic orders:6:3 creates a topic with 6 partitions and 3 replicas"),
 ];
 
 /// Options with which other tools take their input.
@@ -61,6 +71,10 @@ pub(super) fn unknown(cli: &Command, written: &str, words: &[String]) -> String 
 
 /// `line` is the words that name `command`, and `name` has no leading hyphens.
 fn help(cli: &Command, command: &Command, line: &str, name: &str) -> Option<String> {
+    if let Some(advice) = look_up(ADVICE_FOR_UP, name).pop().filter(|_| command.get_name() == "up") {
+        return Some(advice.to_owned());
+    }
+
     let synonyms = look_up(SYNONYMS, name);
     if let Some(suggestions) = suggest(command, |long| synonyms.contains(&long)) {
         return Some(suggestions);

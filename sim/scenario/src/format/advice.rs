@@ -3,11 +3,12 @@
 //! The check of the schema looks at one object at a time, and can suggest only a similar spelling. The advice here
 //! also looks at the objects around the key. It changes the help of an error, and never which errors there are.
 
+use super::guessed_keys;
 use super::settings::ConfigScope;
 use super::step::{companion_keys, companions_help, is_duration, verb_words};
 use super::verbs::{VERBS, VerbSpec};
 use crate::diagnostic::Diagnostic;
-use crate::syntax::description::without_links;
+use crate::syntax::description::{line_for, without_links};
 use crate::syntax::nearest::{nearest, words_of};
 use crate::syntax::schema::{Field, Object, ObjectId, Schema};
 use crate::syntax::tree::{Entry, Kind, Tree};
@@ -25,13 +26,13 @@ const MEANINGLESS_KEYS: [(ObjectId, &str, &str); 4] = [
 ];
 
 /// Keys of the format, each with the words that other tools have for it. A row applies wherever its key is valid.
-const SYNONYMS: [(&str, &[&str]); 27] = [
+const SYNONYMS: [(&str, &[&str]); 30] = [
     ("wait", &["sleep", "delay", "advance", "idle", "after", "duration"]),
-    ("command", &["run", "exec", "shell", "cmd", "produce", "send", "consume", "create", "delete", "alter"]),
+    ("command", &["run", "exec", "shell", "cmd", "create", "delete", "alter"]),
     ("kill", &["crash", "fail", "sigkill", "failover"]),
     ("stop", &["shutdown", "terminate", "sigterm"]),
     ("power_off", &["power", "poweroff"]),
-    ("pause", &["freeze", "suspend", "hang", "sigstop"]),
+    ("pause", &["freeze", "suspend", "hang", "sigstop", "gc", "stall"]),
     ("resume", &["unpause", "unfreeze", "thaw", "continue", "sigcont"]),
     ("start", &["recover", "revive", "boot"]),
     ("roll", &["restart", "rolling", "bounce", "reboot"]),
@@ -47,6 +48,9 @@ const SYNONYMS: [(&str, &[&str]); 27] = [
     ("replication_factor", &["rf", "replication"]),
     ("partitions", &["num.partitions", "partition.count"]),
     ("brokers", &["nodes", "servers"]),
+    ("controllers", &["voters", "quorum"]),
+    ("security", &["sasl", "auth", "authentication", "acls"]),
+    ("assignment", &["leader", "leaders", "replica.assignment"]),
     ("config", &["configs", "configuration", "settings", "properties"]),
     ("steps", &["actions", "events", "faults", "timeline"]),
     ("clients", &["producer", "producers", "consumer", "consumers"]),
@@ -115,7 +119,7 @@ impl Enclosing<'_> {
         if self.lacks_verb() && entry.value.span == error.span && !error.span.is_empty() {
             let verb = self.synonym(entry).filter(|field| verb_words().any(|verb| verb == field.name));
             if verb.is_some() {
-                return verb.map(did_you_mean);
+                return verb.map(|field| self.did_you_mean(field));
             }
         }
 
@@ -142,8 +146,8 @@ impl Enclosing<'_> {
             return Some(super::invariants::HOW_TO_WRITE.to_owned());
         }
 
-        self.synonym(entry)
-            .map(did_you_mean)
+        self.guessed_key(entry)
+            .or_else(|| self.synonym(entry).map(|field| self.did_you_mean(field)))
             .or_else(|| self.own_setting(entry))
             .or_else(|| self.value_is_key(entry))
             .or_else(|| self.misspelt(entry).map(|field| format!("did you mean \"{}\"?", field.name)))
@@ -151,8 +155,31 @@ impl Enclosing<'_> {
             .or_else(|| self.belongs_outside(entry))
             .or_else(|| self.needs_inner_object(entry))
             .or_else(|| setting_of_others(entry))
-            .or_else(|| self.known_word_in(entry).map(did_you_mean))
+            .or_else(|| self.known_word_in(entry).map(|field| self.did_you_mean(field)))
             .or_else(|| self.choices(entry))
+    }
+
+    /// Returns the advice on a key for something that the format does in another way.
+    fn guessed_key(&self, entry: &Entry) -> Option<String> {
+        let words = words_of(&entry.key);
+        let advice_on = |dotted: &str| guessed_keys::advice_on(self.object.id, dotted).map(str::to_owned);
+        if self.object.id != ObjectId::Step {
+            return advice_on(&words.join("."));
+        }
+
+        // The first word decides in `elect_leader`, but `kill_consumer` is a guess of `kill`.
+        let names_verb = words.iter().any(|word| verb_words().any(|verb| verb == word));
+        if !self.lacks_verb() || names_verb {
+            return None;
+        }
+        advice_on(&words.join(".")).or_else(|| advice_on(words.first()?))
+    }
+
+    /// Suggests a key, with its documentation, since the user knows it under another name.
+    fn did_you_mean(&self, field: &Field) -> String {
+        // The documentation can have a line for each verb that the key goes with.
+        let owner = self.verb().map_or(field.name, VerbSpec::word);
+        format!("did you mean \"{}\"? {}", field.name, without_links(line_for(field.doc, owner)))
     }
 
     /// Explains a name in `config` that is not a setting of this object, nor similar to one.
@@ -299,11 +326,6 @@ impl Enclosing<'_> {
         let example = similar.map_or(String::new(), |name| format!(", as in {}", config_example(name)));
         Some(format!("{list}\nKafka's settings go into \"config\"{example}"))
     }
-}
-
-/// Suggests a key, with its documentation, since the user knows it under another name.
-fn did_you_mean(field: &Field) -> String {
-    format!("did you mean \"{}\"? {}", field.name, without_links(field.doc))
 }
 
 /// Returns true if the entry would be valid in such an object.

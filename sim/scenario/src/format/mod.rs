@@ -18,6 +18,7 @@ pub mod condition;
 mod delivery;
 pub(crate) mod dependencies;
 pub(crate) mod end;
+mod guessed_keys;
 mod http;
 pub mod ids;
 pub(crate) mod invariants;
