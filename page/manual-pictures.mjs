@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
-const PAGES = ["docs/index.md", "docs/guides/test-a-service.md", "docs/audit.md", "docs/guides/write-a-failover.md"];
+const PAGES = ["docs/index.md", "docs/guides/test-a-service.md", "docs/guides/write-a-failover.md"];
 const SCREEN = { width: 1280, height: 720 };
 /** Each picture of a run, and the file that shows it. */
 const RUNS = {
@@ -40,9 +40,6 @@ for (const [name, file] of Object.entries(RUNS)) {
   await save(name);
 }
 await saveLivePage();
-await page.setViewportSize({ ...SCREEN, width: 1000 });
-await page.goto(pathToFileURL(join(files, "audit/examples/audit/index.html")).href);
-await save("audit.png");
 await browser.close();
 
 /** Saves a screenshot with a palette, which makes it much smaller. */

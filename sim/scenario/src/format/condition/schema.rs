@@ -127,7 +127,9 @@ const LATENCIES: Schema = Schema::Object(&Object {
     name: "latencies",
     doc: "Latency is the time from when a message is due to its acknowledgement. Give at least one \
           of `p50`, `p99` and `max`. A plain duration is an upper bound. An upper bound also counts \
-          the messages that still wait, and have already waited longer than it allows.",
+          the messages that still wait, and have already waited longer than it allows. A message is due \
+          when the producer's `rate` schedules it, even if `send` is blocked then. A message that has failed \
+          has no latency, so check `failed` and `indefinite` too.",
     fields: &[
         opt("p50", TIMES, "The median.").taking("a duration or [bounds of time](#bounds-of-time)"),
         opt("p99", TIMES, "The 99th percentile.").taking("a duration or [bounds of time](#bounds-of-time)"),

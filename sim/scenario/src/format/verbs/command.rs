@@ -24,7 +24,10 @@ pub(super) static COMMAND: VerbSpec = VerbSpec {
         "command",
         Schema::Text,
         "Runs one of [Kafka's tools](../kafka.md), such as `kafka-topics`, and waits until it ends. The tool \
-         runs on a host called `lab`.",
+         runs on a host called `lab`, or on a node if the line begins with `docker compose exec broker-1`. In the \
+         line, `{NODE.id}` stands for a node's id, and `{NODE.directory}` for the id of its metadata directory. \
+         `NODE` is a node's name, a name from `as`, or `active-controller`. `controller-101:server.properties` is \
+         that controller's configuration, for `kafka-metadata-quorum --command-config`.",
     ),
     extra_keys: &[
         "prints",
