@@ -60,7 +60,7 @@ enum Verb {
     /// Exits with 1 if a step fails or an expectation does not hold, and with 2 if a step is invalid or refused, or
     /// there is no cluster.
     Step {
-        /// For example '{"kill": {"leader_of": "orders-0"}}'; `-` reads standard input
+        /// A step as in a scenario; `-` reads standard input
         #[arg(value_name = "JSON")]
         steps: String,
         /// Print the API's response, also for an error

@@ -28,7 +28,7 @@ pub struct GradeArgs {
     /// of chapters, labs, or an exercise such as `exercise-4`. If you name none, the whole course is assigned
     #[arg(required = true, value_name = "PATH")]
     pub paths: Vec<PathBuf>,
-    /// Write the marks as CSV, with a row for each student's file; `-` prints them in place of the table
+    /// Write the marks as CSV, with a row for each student; `-` prints them in place of the table
     #[arg(long, value_name = "FILE")]
     pub csv: Option<PathBuf>,
     /// The seed of a single saved session [default: the seed of the session]

@@ -48,7 +48,7 @@ pub const COMMON: &[(&str, &[Entry])] = &[
     ("sweep", &[
         ("SCENARIO", "Scenario files, folders of them, or built-in names"),
         SEEDS,
-        ("--max-faults", "Try every plan of up to N faults in place of its own"),
+        ("--max-faults", "Replace the faults with every plan of up to N faults"),
         FAIL_ON_LOSS, SET,
         ("--matrix", "Compare values of a setting, such as acks=1,all"),
         BUDGET, PAGES, JUNIT,
@@ -90,8 +90,8 @@ pub const COMMON: &[(&str, &[Entry])] = &[
         ("--port", "The port on 127.0.0.1 [default: 7092]"),
     ]),
     ("grade", &[
-        ("PATH", "The assigned chapters, if not all; then the students' files"),
-        ("--csv", "Write the marks as CSV, with a row for each student's file"),
+        ("PATH", "The assigned tasks [default: all], then the students' files"),
+        ("--csv", "Write the marks as CSV, with a row for each student"),
         ("--personal", "Mark a course that you handed out with `learn --personal`"),
     ]),
     ("new", &[

@@ -28,7 +28,9 @@ struct Row {
 
 /// Returns the short help of the command that `arguments` name, or `None` if they have no `-h`.
 pub fn for_arguments(arguments: &[OsString]) -> Option<String> {
-    let flag = arguments.iter().position(|word| word == "-h")?;
+    // What follows `--` belongs to the user's program.
+    let mut own = arguments.iter().take_while(|word| *word != "--" && *word != "--help");
+    let flag = own.position(|word| word == "-h")?;
     let mut cli = crate::cli::command();
     cli.build();
 
