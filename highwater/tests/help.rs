@@ -87,7 +87,9 @@ fn every_command_has_examples_that_parse() {
 
 #[test]
 fn the_reference_is_up_to_date() {
-    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/cli.md")).unwrap();
+    let page =
+        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/cli.md"))
+            .unwrap();
     assert!(page == stdout("man --markdown"), "the help has changed: run tools/generate");
 }
 

@@ -67,7 +67,8 @@ fn main() -> ExitCode {
 
         // Only the text above the first section is generated.
         let sections = previous.find("\n## ").map_or("", |start| &previous[start..]);
-        std::fs::write(&page, hunt::document(&found) + sections).expect("docs/reference/mutants.md can be written");
+        std::fs::write(&page, hunt::document(&found) + sections)
+            .expect("docs/reference/mutants.md can be written");
     }
     println!("{} mutants, {missed} not caught", found.len());
     ExitCode::from(u8::from(missed > 0))

@@ -17,6 +17,37 @@ const MAX_CLUSTERS: usize = 4;
 pub const SNAPSHOT_INTERVAL: u64 = 15_000_000_000;
 /// Maximum number of characters of a command that `history` shows.
 const MAX_SHOWN_CHARS: usize = 200;
+/// The number of commands after which a [`Fallback`] is taken anew.
+const FALLBACK_INTERVAL: usize = 50;
+
+/// What a crash of the simulator restores in a sheet that never goes back.
+///
+/// The host grows with each tool that has run. So with a copy before each command, the time of a long sheet would grow
+/// with the square of its length.
+#[derive(Clone)]
+pub struct Fallback {
+    host: Box<Host>,
+    /// The number of commands that have begun since the copy.
+    commands: usize,
+}
+
+impl Fallback {
+    pub fn of(host: &Host) -> Fallback {
+        Fallback { host: Box::new(host.clone()), commands: 0 }
+    }
+
+    pub fn before_command(&mut self, host: &Host) {
+        if self.commands == FALLBACK_INTERVAL {
+            *self = Fallback::of(host);
+        }
+        self.commands += 1;
+    }
+
+    /// Returns the copy, and the number of commands that it undoes.
+    pub fn last(&self) -> (&Host, usize) {
+        (&self.host, self.commands)
+    }
+}
 
 /// The state of the host before a command or a stretch of time.
 #[derive(Clone)]

@@ -34,7 +34,7 @@ use crate::lang::syntax::List;
 use crate::tutorial::paste::{self, LineKind, PastedFile};
 use crate::words::parse_duration;
 pub use entered::{CommandFailure, Entered, PromptMiss};
-use history::{History, SnapshotKind};
+use history::{Fallback, History, SnapshotKind};
 pub use markdown::Sheet;
 use scheduler::TYPING_DELAY;
 use sheet::SheetStyle;
@@ -63,6 +63,8 @@ pub struct Reply {
 pub struct Shell {
     host: Host,
     history: History,
+    /// Set in a sheet that never goes back, in place of the snapshots of the history.
+    fallback: Option<Fallback>,
     /// Virtual seconds that pass per real second at the prompt.
     pace: Option<f64>,
     /// Virtual nanoseconds that have accrued at the prompt but have not been simulated yet.
@@ -100,6 +102,7 @@ impl Shell {
         Shell {
             host,
             history,
+            fallback: None,
             pace,
             pending_time,
             incomplete: String::new(),
@@ -437,7 +440,7 @@ impl Shell {
 
     /// Runs commands in the active terminal, or in another one if the active terminal is busy.
     fn run(&mut self, list: List, text: &str) {
-        let before = self.host.clone();
+        let before = self.snapshot();
         self.sheet.marks_messages = false;
         self.sheet.expects_command = false;
         self.sheet.after_output = false;
@@ -456,7 +459,7 @@ impl Shell {
         (self.sheet.last_command, self.sheet.last_job) = (text.to_owned(), Some(job));
         self.host.wait_for_job(job);
         self.reap_jobs();
-        if self.recover_from_crash(&before) {
+        if self.recover_from_crash(before.as_ref()) {
             return;
         }
         if let Some(job) = self.host.tabs[active].foreground {
@@ -466,17 +469,36 @@ impl Shell {
         if keeps_running && !self.host.is_interrupted() {
             self.hint("the command keeps running; ^C ends it, and your next command opens another terminal");
         }
-        self.snapshot_if_changed(before);
+        if let Some(before) = before {
+            self.snapshot_if_changed(before);
+        }
     }
 
-    /// If the simulator has failed, restores `before` and returns true.
-    fn recover_from_crash(&mut self, before: &Host) -> bool {
+    /// Returns a copy of the host for `back`, unless the session never goes back.
+    fn snapshot(&mut self) -> Option<Host> {
+        let Some(fallback) = &mut self.fallback else { return Some(self.host.clone()) };
+        fallback.before_command(&self.host);
+        None
+    }
+
+    /// If the simulator has failed, restores `before` or else the fallback, and returns true.
+    fn recover_from_crash(&mut self, before: Option<&Host>) -> bool {
         let broken = self.host.lab.as_ref().is_some_and(|lab| lab.is_lost());
         if broken {
+            let (earlier, undone) = match before {
+                Some(before) => (before, 1),
+                None => self.fallback.as_ref().expect("a session without snapshots has a fallback").last(),
+            };
             let text = std::mem::take(&mut self.host.screen);
-            self.host = before.clone();
+            self.host = earlier.clone();
             self.host.screen.clear();
-            let note = "this is a bug in Highwater; the command has been undone";
+
+            let undone = if undone == 1 {
+                "the command has".to_owned()
+            } else {
+                format!("the last {undone} commands have")
+            };
+            let note = format!("this is a bug in Highwater; {undone} been undone");
             self.host.show(self.host.active_tab, &format!("{text}  = note: {note}\n"));
         }
         broken

@@ -37,7 +37,7 @@ impl Shell {
         self.add_to_history(&line);
         let before = std::mem::replace(&mut self.host, later);
         self.reap_jobs();
-        self.recover_from_crash(&before);
+        self.recover_from_crash(Some(&before));
         self.history.push_snapshot(before, SnapshotKind::Wait);
         Some((line, self.reply()))
     }

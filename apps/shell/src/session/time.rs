@@ -43,7 +43,7 @@ impl Shell {
         if let Err(error) = self.host.lab().map(|_| ()) {
             return self.host.note(&error);
         }
-        let before = self.host.clone();
+        let before = self.snapshot();
         self.add_to_history(&words.join(" "));
         if let Some(lab) = &mut self.host.lab {
             lab.log.reset_counts();
@@ -51,13 +51,15 @@ impl Shell {
         if self.host.tabs[self.host.active_tab].foreground.is_some() {
             self.switch_terminal();
         }
-        self.history.push_snapshot(before.clone(), SnapshotKind::Wait);
+        if let Some(before) = &before {
+            self.history.push_snapshot(before.clone(), SnapshotKind::Wait);
+        }
         let mut remaining = span;
         loop {
             let (next, started) = (remaining.min(SNAPSHOT_INTERVAL), self.host.now());
             self.host.advance(next);
             self.reap_jobs();
-            if self.recover_from_crash(&before) {
+            if self.recover_from_crash(before.as_ref()) {
                 // The recovery has rolled this wait back, so its snapshots are stale.
                 self.history.discard_mid_wait_snapshots();
                 return;
@@ -66,7 +68,9 @@ impl Shell {
             if remaining == 0 || self.host.now() == started {
                 break;
             }
-            self.history.push_snapshot(self.host.clone(), SnapshotKind::MidWait);
+            if before.is_some() {
+                self.history.push_snapshot(self.host.clone(), SnapshotKind::MidWait);
+            }
         }
         self.host.status = 0;
     }

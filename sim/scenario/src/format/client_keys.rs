@@ -29,7 +29,11 @@ pub(super) const CLIENT: Schema = Schema::Object(&Object {
         ),
         opt("postgres", server::POSTGRES, "Runs the installed PostgreSQL. Needs `--allow-programs`."),
         opt("redis", server::REDIS, "Runs the installed Redis. Needs `--allow-programs`."),
-        opt("function", FUNCTION, "Runs your own async Rust function. Needs [the Rust library](../library.md)."),
+        opt(
+            "function",
+            FUNCTION,
+            "Runs your own async Rust function. Needs [the Rust library](../library.md).",
+        ),
     ],
 });
 

@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 
 use super::{Reply, Shell};
 use crate::lang::state::TaskId;
+use crate::session::history::Fallback;
 use crate::session::unix_lines;
 use crate::tutorial::markdown::{self, Block, Part};
 use crate::tutorial::{paste, prose};
@@ -30,6 +31,8 @@ const INTERRUPTED: i32 = 130;
 #[derive(Debug, Default)]
 pub struct Sheet {
     is_markdown: bool,
+    /// False if no line can be the command `back`, so that the shell needs no snapshots.
+    may_go_back: bool,
     parts: VecDeque<Part>,
     /// The remaining lines of the current block, with their numbers.
     lines: VecDeque<(usize, String)>,
@@ -64,7 +67,7 @@ struct Command {
 impl Sheet {
     /// Reads Markdown.
     pub fn new(text: &str) -> Sheet {
-        Sheet { is_markdown: true, parts: markdown::parts(&unix_lines(text)).into(), ..Sheet::default() }
+        Sheet { is_markdown: true, ..Sheet::of(markdown::parts(&unix_lines(text)).into()) }
     }
 
     /// True if a text is Markdown by its content, whatever the name of its file.
@@ -75,7 +78,13 @@ impl Sheet {
     /// Takes all lines of a text as one block of commands.
     pub fn plain(text: &str) -> Sheet {
         let block = Block { line: 1, language: "sh".to_owned(), text: unix_lines(text), ..Block::default() };
-        Sheet { parts: [Part::Code(block)].into(), ..Sheet::default() }
+        Sheet::of([Part::Code(block)].into())
+    }
+
+    fn of(parts: VecDeque<Part>) -> Sheet {
+        let may_go_back =
+            parts.iter().any(|part| matches!(part, Part::Code(block) if block.text.contains("back")));
+        Sheet { may_go_back, parts, ..Sheet::default() }
     }
 
     /// True if a code block is left.
@@ -95,6 +104,9 @@ impl Sheet {
 
     /// Runs the next line, follows the next paragraph, or decides what the next block is.
     pub fn step(&mut self, shell: &mut Shell) -> Reply {
+        if !self.may_go_back {
+            shell.fallback.get_or_insert_with(|| Fallback::of(&shell.host));
+        }
         shell.sheet.always = true;
         shell.sheet.pasted = true;
         shell.sheet.echoes = true;

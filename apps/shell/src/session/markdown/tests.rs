@@ -270,3 +270,16 @@ fn a_failed_command_fails_the_sheet_unless_it_is_marked() {
     assert_eq!(check(&sheet(""), &[], "1 failed: line 2").verdict(), account::Verdict::Expectation);
     assert_eq!(check(&sheet("  # may fail"), &[], "").verdict(), account::Verdict::Pass);
 }
+
+#[test]
+fn only_a_sheet_that_goes_back_pays_for_snapshots() {
+    let undone = check("```sh\nx=kept\nx=undone\nback\necho $x\n```\n", &["echo $x\nkept"], "");
+    assert!(undone.may_go_back);
+
+    let mut sheet = Sheet::new("Come back later.\n\n```sh\nx=1\nsleep 1\n```\n");
+    let mut shell = Shell::new(None, 7);
+    while !sheet.is_finished() {
+        sheet.step(&mut shell);
+    }
+    assert!(shell.history.undo_last().is_none());
+}

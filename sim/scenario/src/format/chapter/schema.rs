@@ -21,8 +21,11 @@ pub(crate) const LABELS: Field = opt(
      prints their keys.",
 );
 
-pub(crate) const KEY: Field =
-    opt("chapter", CHAPTER, "The tabs Try, Type and Check of a [chapter](../lessons.md). A run ignores them.");
+pub(crate) const KEY: Field = opt(
+    "chapter",
+    CHAPTER,
+    "The tabs Try, Type and Check of a [chapter](../lessons.md). A run ignores them.",
+);
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 const CONTROLS: Schema = Schema::List(&Schema::Words(Control::WORDS));
