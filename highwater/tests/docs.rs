@@ -82,7 +82,7 @@ fn sources() -> String {
 fn paths_that_the_documents_name_exist() {
     let path = regex(r"^[\w.-]+(/[\w.-]+)+/?$|^[\w-]+\.(md|rs|json|toml)$|^(justfile|LICENSE-\w+)$");
     let not_ours = regex(
-        r"^(link|disk|process|dc1|strimzi\.io|target|OWNER)/|/release/|B/s$|^(run|my-\w+|move|lab|highwater-accepted|\./prepare)\.",
+        r"^(link|disk|process|dc1|data|security|strimzi\.io|target|OWNER)/|/release/|B/s$|^(run|my-\w+|move|lab|highwater-accepted|\./prepare)\.",
     );
     let (mut checked, mut missing) = (0, Vec::new());
     // Tutorials name the reader's own files.

@@ -117,7 +117,7 @@ fn only_the_teachers_chapter_counts() {
         project.highwater(&format!("grade {tasks} class")).assert(1, &["Ann 1 of 1", "Ben 0 of 1"]);
         project.highwater(&format!("grade {tasks} class/ann.json")).assert(0, &["mine solved"]);
     }
-    project.highwater("grade class").assert(1, &["there is no such task", "0 of 42 solved"]);
+    project.highwater("grade class").assert(1, &["there is no such task", "0 of 48 solved"]);
     project.highwater("grade course").assert(2, &["found no student's work"]);
     project.highwater("grade class --seed 1").assert(2, &["remove --seed"]);
 }

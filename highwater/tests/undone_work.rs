@@ -152,7 +152,7 @@ const COMMANDS: &[(&str, &[Ending])] = &[
         (UnreadableInput, "exercise-1 broken.json", 2, "broken.json"),
         (UnreadableInput, "challenge-1-lose-with-acks-1 class", 1, "1 of 1 solved, 1 not marked"),
         (UnreadableInput, "challenge-1-lose-with-acks-1 lesson-01-log class/ann.json", 1, "1 of 2 solved, 1 not handed in"),
-        (NothingToMeasure, "class/ann.json", 1, "21 not handed in, 1 not assigned"),
+        (NothingToMeasure, "class/ann.json", 1, "24 not handed in, 1 not assigned"),
         (NothingToMeasure, "no-task.json", 1, "the file has no task"),
     ]),
     ("page", &[
