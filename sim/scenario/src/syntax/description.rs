@@ -23,7 +23,11 @@ pub(crate) fn line_for<'a>(description: &'a str, owner: &str) -> &'a str {
 pub(crate) fn without_links(description: &str) -> String {
     let plain = |link: &Captures<'_>| match &link[2] {
         "" => link[1].to_owned(),
-        page => format!("{} (docs/{page})", &link[1]),
+        // The links are relative to the generated reference.
+        page => match page.strip_prefix("../") {
+            Some(page) => format!("{} (docs/{page})", &link[1]),
+            None => format!("{} (docs/reference/{page})", &link[1]),
+        },
     };
     LINK.replace_all(description, plain).into_owned()
 }
@@ -43,5 +47,6 @@ mod tests {
     fn links_become_paths() {
         let description = "A [mirror](../clusters.md#the-mirror) is [a client](#a-client).";
         assert_eq!(without_links(description), "A mirror (docs/clusters.md) is a client.");
+        assert_eq!(without_links("A [mutant](mutants.md)."), "A mutant (docs/reference/mutants.md).");
     }
 }
