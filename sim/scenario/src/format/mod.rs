@@ -220,13 +220,13 @@ const NODE: Schema = Schema::Object(&Object {
         opt(
             "zone",
             Schema::Text,
-            "For an [audit](../audit.md): the zone that the node is in. All nodes of a zone fail together. \
+            "In a [search](../audit.md): the zone that the node is in. All nodes of a zone fail together. \
              Kafka does not see this key. Default: the node's rack.",
         ),
         opt(
             "storage",
             Schema::Words(&["persistent", "ephemeral"]),
-            "For an [audit](../audit.md): `\"ephemeral\"` means that the node's disk is deleted with its pod. \
+            "In a [search](../audit.md): `\"ephemeral\"` means that the node's disk is deleted with its pod. \
              Default: `\"persistent\"`.",
         ),
         opt(
