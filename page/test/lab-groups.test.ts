@@ -12,7 +12,11 @@ test("the menu has the groups and the order of docs/reference/labs.md", () => {
     heading: section.split("\n")[0],
     labs: [...section.matchAll(/^\| `(.+?)` /gm)].map((found) => found[1]),
   }));
-  assert.deepEqual(LAB_GROUPS, documented, "Change LAB_GROUPS in src/view/lab-groups.ts to match docs/reference/labs.md.");
+  assert.deepEqual(
+    LAB_GROUPS,
+    documented,
+    "Change LAB_GROUPS in src/view/lab-groups.ts to match docs/reference/labs.md.",
+  );
 });
 
 test("empty groups are left out, and scenarios of no group come last", () => {
