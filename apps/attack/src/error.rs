@@ -34,7 +34,7 @@ impl From<RunError> for AttackError {
 impl From<LoadError> for AttackError {
     fn from(error: LoadError) -> AttackError {
         AttackError::Invalid(match error {
-            // Its place would be in a text that nobody has seen.
+            // The line and column are left out, because they refer to a generated file.
             LoadError::Invalid { diagnostic, .. } => match diagnostic.help {
                 Some(help) => format!("{}; {help}", diagnostic.text),
                 None => diagnostic.text,

@@ -28,7 +28,7 @@ pub struct Playback {
 pub struct Stop {
     /// In microseconds.
     pub at: i64,
-    /// What the scenario has just done, unless it has only waited.
+    /// The description of the last step, or `None` if only time has passed.
     pub action: Option<String>,
     pub news: News,
 }

@@ -98,7 +98,7 @@ impl TerminalRecipe {
 
     pub fn of_sweep(task: &SeededScenario, document: &Value) -> TerminalRecipe {
         let mut document = document.clone();
-        // It points into the folder of the chapter.
+        // The path of the schema is relative to the chapter, and would be wrong in the student's folder.
         document.as_object_mut().expect("a scenario is an object").shift_remove("$schema");
 
         let (first, last) = task.seeds.clone().into_inner();

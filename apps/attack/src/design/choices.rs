@@ -1,4 +1,4 @@
-//! What a student can choose in a design, and the scenario that follows from it.
+//! Defines the settings of a design, and builds its scenario.
 
 use scenario::chapter::{FaultBudget, Requirement};
 use scenario::fault::FaultKind;
@@ -16,7 +16,7 @@ pub(super) const SEED: u64 = 1;
 
 /// `page/src/attack/designs.ts` has the same number.
 const RACKS: [&str; 3] = ["a", "b", "c"];
-/// They are in no rack, and outlive any one fault. So a design fails only for what the student has chosen.
+/// The controllers are in no rack, and their quorum survives any one fault, because the student cannot change them.
 const CONTROLLERS: u32 = 3;
 const FILE: &str = "design.json";
 
@@ -26,7 +26,7 @@ pub struct Design {
     pub brokers: u32,
     /// The brokers are dealt out to the racks in turn.
     pub racks: u32,
-    /// They are on the first brokers.
+    /// The replication factor. The replicas are assigned to the brokers with the lowest ids.
     pub replicas: u32,
     pub min_isr: u32,
     pub acks: Acks,

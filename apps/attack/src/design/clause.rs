@@ -18,7 +18,7 @@ use crate::playback::{Playback, load, with_stops};
 /// More batches keep the threads busier, and fewer show the first counter-example sooner.
 const BATCHES_PER_THREAD: u64 = 2;
 
-/// What no plan with these kinds of faults may do. The number of faults is left open, so that requirements share results.
+/// A harm that no plan of these faults may cause. It has no number of faults, so that requirements share results.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Clause {
     pub kinds: Vec<FaultKind>,
@@ -26,7 +26,7 @@ pub(super) struct Clause {
     pub max_outage: Option<Duration>,
 }
 
-/// What all plans with one number of faults have done.
+/// The worst results of all plans with one number of faults.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct LevelResult {
     pub kinds: Vec<FaultKind>,
@@ -65,9 +65,9 @@ pub enum BreachKind {
 pub(super) struct ClauseSearch {
     /// The complete levels, from one fault on. No plan of them breaks the clause.
     pub levels: Vec<LevelResult>,
-    /// It is in the level after those.
+    /// The counter-example, which has one fault more than the last complete level.
     pub breach: Option<Breach>,
-    /// It holds many runs in memory, so it is dropped as soon as it has a result.
+    /// The level in progress. It keeps many checkpoints, so it is dropped as soon as it has a result.
     open: Option<OpenLevel>,
 }
 

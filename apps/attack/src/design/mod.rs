@@ -41,7 +41,7 @@ pub struct Attacker {
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Poll<T> {
-    /// The same call continues the work.
+    /// The search is not finished. Repeat the call to continue it.
     Pending(Progress),
     Ready(T),
 }

@@ -174,7 +174,8 @@ fn crossings(curve: &Curve, offset: i64) -> impl Iterator<Item = Micros> {
 fn add_partition(timeline: &mut Timeline, run: &Run, of: &Partition) {
     let partition = of.index;
     for commit in &of.commits {
-        let (before, after) = (&commit.before, &commit.after);
+        let before = &commit.before;
+        let after = &commit.after;
         if before.leader != after.leader {
             timeline.push((commit.at, Event::Leader { partition, leader: after.leader }));
         }
